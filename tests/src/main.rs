@@ -198,7 +198,8 @@ async fn main() -> Result<ExitCode> {
                 return Ok(ExitCode::from(2));
             }
             println!("seed {seed}");
-            let report = powercut::run(powercut::Options { engine, cuts, seed, without_sync }).await?;
+            let report =
+                powercut::run(powercut::Options { engine, cuts, seed, without_sync, during_zeros: false }).await?;
             println!("{report:?}");
             report.lost.is_some() == without_sync
         }

@@ -8,7 +8,7 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use raftbank_ledger::Engine;
@@ -23,6 +23,22 @@ use crate::volume::{Volume, own_mounts, tool};
 
 /// A preloaded library that turns fsync into a no-op.
 const NO_SYNC: &str = "int fsync(int file) { return 0; }\nint fdatasync(int file) { return 0; }\n";
+/// Another, which stops for a while in the middle of writing zeros ahead of sled, and creates a file to say so.
+const SLOW_ZEROS: &str = r#"
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+ssize_t write(int file, const void *bytes, size_t count) {
+    if (count < 100000 || !(fcntl(file, F_GETFL) & O_APPEND)) return syscall(SYS_write, file, bytes, count);
+    ssize_t half = syscall(SYS_write, file, bytes, count / 2);
+    close(creat(getenv("WRITING_ZEROS"), 0600));
+    usleep(100000);
+    return half;
+}
+"#;
+/// A start fills sled's segment, and the end of a range gets no zeros. This leaves a short stretch after each seal.
+const RANGE_BYTES_WITH_ZEROS: &str = "700000";
 const NODES: usize = 3;
 /// Size of the file system that a node sees, and of the one that holds it. Both files are sparse.
 const IMAGE_BYTES: u64 = 192 << 20;
@@ -39,6 +55,8 @@ pub struct Options {
     pub seed: u64,
     /// Disables fsync. Data must then be lost, or this test proves nothing.
     pub without_sync: bool,
+    /// Cuts while a node is writing zeros ahead of sled.
+    pub during_zeros: bool,
 }
 
 /// The results of a run.
@@ -78,12 +96,13 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
     }
     let mut plan = Plan { engine: options.engine, ..Plan::shipped(NODES).aging() };
     plan.data = Some(base.path().to_owned());
+    let writing_zeros = base.path().join("writing-zeros");
     if options.without_sync {
-        let (source, library) = (base.path().join("no-sync.c"), base.path().join("no-sync.so"));
-        std::fs::write(&source, NO_SYNC)?;
-        // The compiler that Rust links with.
-        tool(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
-        plan.environment.push(("LD_PRELOAD".to_owned(), preload(library.display())));
+        plan.environment.push(preloaded(base.path(), NO_SYNC)?);
+    } else if options.during_zeros {
+        plan = plan.storage(&[("RANGE_BYTES", RANGE_BYTES_WITH_ZEROS), ("FLUSH_REQUESTS", "1000")]);
+        plan.environment.push(preloaded(base.path(), SLOW_ZEROS)?);
+        plan.environment.push(("WRITING_ZEROS".to_owned(), writing_zeros.display().to_string()));
     }
     let mut cluster = Cluster::create(plan)?;
     for disk in &disks {
@@ -96,6 +115,7 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
     }
     let (mut report, mut recorded) = (PowerCutReport::default(), History::default());
     for cut in 0..options.cuts {
+        let begun = Instant::now();
         cluster.leader().await?;
         let load = Load::start(&LoadPlan {
             clients: 16,
@@ -105,6 +125,14 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
         });
         let goal = rng.random_range(50..200);
         ensure!(load.progress(goal, PATIENCE).await, "no progress before cut {cut}\n{}", cluster.logs());
+        if options.during_zeros {
+            // It may be left from the last round.
+            let _ = std::fs::remove_file(&writing_zeros);
+            while !writing_zeros.exists() {
+                ensure!(load.progress(1, PATIENCE).await, "no progress before cut {cut}\n{}", cluster.logs());
+                ensure!(begun.elapsed() < 10 * PATIENCE, "no node writes zeros");
+            }
+        }
         tokio::time::sleep(Duration::from_micros(rng.random_range(0..20_000))).await;
         let victims: Vec<usize> = if cut % 2 == 0 { (0..NODES).collect() } else { vec![rng.random_range(0..NODES)] };
         *(if victims.len() == NODES { &mut report.total } else { &mut report.single }) += 1;
@@ -140,6 +168,15 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
         }
     }
     Ok(report)
+}
+
+/// Compiles a library with the compiler that Rust links with, and returns the variable that preloads it.
+fn preloaded(dir: &Path, code: &str) -> Result<(String, String)> {
+    let source = dir.join("preloaded.c");
+    let library = dir.join("preloaded.so");
+    std::fs::write(&source, code)?;
+    tool(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
+    Ok(("LD_PRELOAD".to_owned(), preload(library.display())))
 }
 
 /// A node's disk: a platter that holds the image of the file system that the node sees.

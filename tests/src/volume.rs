@@ -13,7 +13,7 @@ use crate::cluster::PATIENCE;
 /// The pause between two checks whether the kernel has released an image.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// An ext4 image and its mount.
+/// An ext4 image with a journal, and its mount.
 #[derive(Debug)]
 pub struct Volume {
     image: PathBuf,
@@ -27,7 +27,7 @@ impl Volume {
     pub fn make(image: PathBuf, mount: PathBuf, bytes: u64) -> Result<Self> {
         fs::create_dir(&mount)?;
         fs::File::create_new(&image)?.set_len(bytes)?;
-        tool(Command::new("mkfs.ext4").args(["-q", "-F"]).arg(&image))?;
+        tool(Command::new("mkfs.ext4").args(["-q", "-F", "-O", "has_journal"]).arg(&image))?;
         let mut volume = Self { image, mount, is_mounted: false };
         volume.mount()?;
         Ok(volume)

@@ -201,6 +201,8 @@ mutants! {
         "A rollback of the peers' records goes unnoticed, so a member with a new disk is rejected."
     SyncDoesNothing "sync-does-nothing"
         "A sync writes but does not fsync (hiqlite #361)."
+    ZerosOverTip "zeros-over-tip"
+        "Zeros are written at an offset that was read a moment earlier, and so over sled's newest rows."
     DurableBeforeSync "durable-before-sync"
         "The driver reports a group as durable before its fsync completes."
 

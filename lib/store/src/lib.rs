@@ -21,6 +21,7 @@ mod rows;
 mod sled_db;
 mod sled_store;
 mod watermark;
+mod zeros;
 
 pub use progress::Progress;
 pub use raftbank_log::{

@@ -10,7 +10,7 @@
 //! - Recovery takes a failed read for the end of the log and zeroes the rest, so only copies are opened.
 //! - A write that fails late wakes no waiter in sled, so [`crate::io_watchdog`] does.
 
-use crate::{counts, crashsafe, io_watchdog::IoWatchdog, memory_file::MemoryFile, panics};
+use crate::{counts, crashsafe, io_watchdog::IoWatchdog, memory_file::MemoryFile, panics, zeros::Zeros};
 use raftbank_index::os_error;
 use raftbank_log::StoreError;
 use std::{
@@ -30,7 +30,7 @@ pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 const CACHE_BYTES: u64 = 8 << 20;
 /// Size of a segment of sled's file, the largest that it allows. A leaf page above a quarter of it would go to `blobs/`,
 /// which sled never syncs.
-const SEGMENT_BYTES: usize = 16 << 20;
+pub(crate) const SEGMENT_BYTES: usize = 16 << 20;
 
 /// Retries for sled's file lock, which a process that has just exited may still hold.
 const LOCK_TRIES: u32 = 20;
@@ -62,7 +62,8 @@ impl Drop for Db {
 
 /// The write handle; one per database.
 pub(crate) struct SledDb {
-    /// Dropped first, so that sled is flushed while the watchdog still runs.
+    zeros: Zeros,
+    /// Dropped before the tree, so that sled is flushed while the watchdog still runs.
     _watchdog: IoWatchdog,
     tree: Tree,
     /// Our own handle on sled's file `db`, for fsync.
@@ -136,6 +137,7 @@ impl SledDb {
         let watchdog = IoWatchdog::start(db.get(), &config)
             .map_err(|error| StoreError::io("starting the maintenance thread for", sled_dir, error))?;
         let mut database = SledDb {
+            zeros: Zeros::default(),
             _watchdog: watchdog,
             tree: Tree { db, config, dir: data_dir.to_owned() },
             handle,
@@ -188,6 +190,16 @@ impl SledDb {
         }
         self.dirty = false;
         self.unsynced_bytes = 0;
+        Ok(())
+    }
+
+    /// Like [`SledDb::sync`], and prepares the file for further syncs unless the disk has less than `spare_bytes` left.
+    pub fn sync_and_prepare(&mut self, spare_bytes: u64) -> Result<(), StoreError> {
+        let bytes = self.unsynced_bytes;
+        self.sync()?;
+        if bytes > 0 && self.is_durable {
+            self.zeros.synced(&self.handle_path, bytes, spare_bytes);
+        }
         Ok(())
     }
 }

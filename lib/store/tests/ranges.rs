@@ -4,7 +4,7 @@ use crate::aged::{self, SMALL};
 use crate::common;
 use crate::syscalls::{self, Op};
 use raftbank_consensus::{HardState, Index, NodeId, Write};
-use raftbank_store::{Reader, Salvage, SledStore, Store, StoreError};
+use raftbank_store::{Limits, Reader, Salvage, SledStore, Store, StoreError};
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -101,7 +101,7 @@ fn view_changes_nothing_and_reads_no_sealed_range() {
 #[test]
 fn records_carried_over_by_a_seal_can_be_replaced() {
     let mut chain = aged::chain(LAST);
-    let dir = aged::directory(raftbank_store::Limits::default(), &chain, LAST);
+    let dir = aged::directory(Limits::default(), &chain, LAST);
     // This start seals everything, with the last record not applied.
     let (mut store, reader, _) = aged::open(dir.path()).unwrap();
     assert_eq!(reader.log_usage().0, 1);
@@ -179,4 +179,19 @@ fn old_active_range_is_rejected_even_with_its_watermark() {
         names.iter().for_each(|name| swap(&dir.path().join(name), &older.path().join(name)));
         assert_corrupt(dir.path(), &format!("{names:?}"));
     }
+}
+
+#[test]
+fn sealed_range_keeps_no_zeros() {
+    let limits = Limits { range_bytes: 640 << 10, ..Limits::default() };
+    let mut chain = common::ModelLog::new();
+    for _ in 0..420 {
+        let request = chain.put("key", 3_000);
+        chain.block(1, vec![request]);
+    }
+    let dir = aged::directory(limits, &chain, chain.last_index());
+    // A start has filled the first range's segment.
+    let file = fs::read(ranges(dir.path())[1].join("db")).unwrap();
+    let zeros = file.iter().rev().take_while(|byte| **byte == 0).count();
+    assert!(zeros < 1_000, "{zeros} of {} bytes", file.len());
 }

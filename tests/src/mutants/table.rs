@@ -183,6 +183,7 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::DamageTakenForTornTail | Mutant::MarkNotChecked => {
             vec![Named("store", "corruption_below_the_watermark_or_before_intact_records_is_never_truncated")]
         }
+        Mutant::ZerosOverTip => vec![Named("store", "zeros_overwrite_no_row")],
         Mutant::MembersNotMarked => vec![Named("store", "missing_or_truncated_file_is_corruption")],
         Mutant::DurableBeforeSync => vec![Named("daemon", "failed_sync_is_reported_once_and_never_retried")],
         Mutant::CutTailVerifies => vec![Named("daemon", "detects_a_truncated_or_modified_chain")],

@@ -16,6 +16,7 @@ use raftbank_ledger::{Header, LEVEL_BLINDED, level_raised_by};
 use raftbank_log::summary::{Incarnations, LogSummary, check_hard};
 use raftbank_log::{Batch, FORMAT, Meta, Reader, Store, StoreError, format_for};
 
+use super::active::SPARE_BYTES;
 use super::derived::{self, of_index};
 use super::layout::{Layout, identify};
 use super::log;
@@ -23,7 +24,7 @@ use super::reader::{SledReader, stopped};
 use crate::record::{self, RecordDigest};
 use crate::sled_db::SledDb;
 use crate::watermark::{Watermark, WatermarkFile};
-use crate::{meta, rows};
+use crate::{meta, rows, zeros};
 
 /// The writer of a data directory.
 pub struct SledStore {
@@ -203,7 +204,7 @@ impl SledStore {
 
     pub(super) fn sync_all(&mut self) -> Result<(), StoreError> {
         // sled first: the watermark must never cover more than sled holds.
-        self.sled()?.sync()?;
+        self.sync_sled()?;
         self.watermark.write(self.current_watermark(false))?;
         // For records alone, a second fsync would double the latency. A watermark that lags is still a lower bound.
         if self.watermark_needs_sync {
@@ -211,6 +212,15 @@ impl SledStore {
             self.watermark_needs_sync = false;
         }
         Ok(())
+    }
+
+    fn sync_sled(&mut self) -> Result<(), StoreError> {
+        let range_bytes = self.limits.range_bytes;
+        // sled must have used up the zeros by the time that the range is sealed. A weight may be twice the bytes.
+        if self.active_bytes + 2 * zeros::AHEAD_BYTES_MAX > range_bytes {
+            return self.sled()?.sync();
+        }
+        self.sled()?.sync_and_prepare(SPARE_BYTES.saturating_add(range_bytes))
     }
 
     fn current_watermark(&self, closed: bool) -> Watermark {
