@@ -22,6 +22,8 @@ const VOLUME_BYTES: u64 = 1 << 30;
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// A call that failed just before the healing may make its node exit this much later.
 const EXIT_GRACE: Duration = Duration::from_secs(5);
+/// The time that strace gets to detach before it is killed.
+const DETACH_TIMEOUT: Duration = Duration::from_secs(3);
 /// The delay before a node that exited is restarted.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
 
@@ -254,7 +256,14 @@ impl Nemesis {
             // SIGTERM lets it detach. SIGKILL would leave the tracee stopped in a call.
             crate::process::signal_to(child.id(), libc::SIGTERM)
                 .or_else(|error| if error.raw_os_error() == Some(libc::ESRCH) { Ok(()) } else { Err(error) })?;
-            child.wait()?;
+            let deadline = Instant::now() + DETACH_TIMEOUT;
+            while child.try_wait()?.is_none() {
+                // strace waits forever if it detaches from a process whose threads are just exiting.
+                if Instant::now() > deadline {
+                    child.kill()?;
+                }
+                std::thread::sleep(CHECK_INTERVAL);
+            }
         }
         Ok(())
     }
