@@ -108,10 +108,10 @@ OTHER_OPTIONS = (
 
 def commands(*path):
     """The commands of bankctl below `path`, with their flags."""
-    text = subprocess.check_output([PROGRAMS / "bankctl", *path, "-h"], text=True, timeout=60)
+    text = subprocess.check_output([PROGRAMS / "bankctl", *path, "-h" if path else "--help"], text=True, timeout=60)
     found = {" ".join(path): set(re.findall(r"^ +(?:-\w, )?--([a-z-]+)", text, re.MULTILINE))} if path else {}
     # The top-level help has its commands in several groups.
-    listed = re.search(r"\nCommands:\n(.*?)\n\n" if path else r"Usage:(.*?)\nOptions:", text, re.DOTALL)
+    listed = re.search(r"\nCommands:\n(.*?)\n\n" if path else r"Usage:(.*?)\nGlobal options:", text, re.DOTALL)
     for name in re.findall(r"^  ([a-z-]+)(?:, |  )", listed[1] if listed else "", re.MULTILINE):
         if name == "asset" or not (name == "help" or " ".join((*path, name)) in OTHER_COMMANDS):
             found.update(commands(*path, name))
