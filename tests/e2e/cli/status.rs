@@ -54,6 +54,8 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
         assert_eq!(column(&status, "via"), via);
         status["vote"] == *leader && column(&status, "head") == json!([status["head"], status["head"], status["head"]])
     });
+    // A follower may hear of the other follower later than the leader does.
+    eventually("n1 has heard of both peers", || column(&json(&up, "status --node n1"), "height") == json!([0, 0, 0]));
 
     let mut trace = Process::spawn(command(&up, "dev messages --for 120s").stdout(Stdio::piped())).unwrap();
     let mut messages = BufReader::new(trace.stdout.take().unwrap()).lines().map(Result::unwrap);
