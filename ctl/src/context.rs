@@ -115,7 +115,7 @@ impl Context {
     pub fn new(options: Options) -> Self {
         let Options { sockets, relay_sockets, output, excel, by, timeout, .. } = options;
         if excel {
-            crate::csv::for_excel();
+            crate::output::csv::for_excel();
         }
         let named = |sockets: Vec<PathBuf>, name| if sockets.is_empty() { from_environment(name) } else { sockets };
         let (sockets, relay_sockets) = (named(sockets, "BANKCTL_SOCKET"), named(relay_sockets, "BANKCTL_RELAY_SOCKET"));

@@ -2,18 +2,12 @@
 //! tests.
 
 mod args;
-mod bench;
 mod caveats;
 mod cli;
-mod cluster;
+mod commands;
 mod context;
-mod csv;
-mod demo;
-mod describe;
-mod dev;
 mod failure;
 mod files;
-mod fit;
 mod interrupt;
 mod local;
 mod membership;
@@ -22,13 +16,9 @@ mod payment_file;
 mod prompt;
 #[cfg(test)]
 mod properties;
-mod report;
-mod screen;
-mod shell;
+pub mod submit;
 mod survey;
-mod table;
 mod typed;
-mod verbs;
 
 use std::ffi::OsString;
 
@@ -74,7 +64,7 @@ pub fn run() -> u8 {
         }
         let mut context = Context::new(args.options.with_node_selected(&[]).await?);
         match args.verb {
-            Verb::Shell => shell::run(&mut context).await,
+            Verb::Shell => commands::accounts::shell::run(&mut context).await,
             verb => cli::dispatch(&mut context, verb).await,
         }
     });

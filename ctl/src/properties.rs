@@ -6,8 +6,8 @@ use raftbank_client::money;
 use raftbank_client::when::when;
 
 use crate::cli;
-use crate::shell::split;
-use crate::verbs::faults::{delay, loss};
+use crate::commands::accounts::shell::split;
+use crate::commands::faults::{delay, loss};
 
 /// Quotes a word with a quote character that it does not contain.
 fn quoted(word: &String) -> Option<String> {

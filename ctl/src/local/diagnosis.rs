@@ -91,7 +91,7 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     let Some(config) = paths.config.clone() else { return Err(unpackaged_socket(socket)) };
     let file = paths.file().map_err(|file_error| unconfigured(&config, &file_error))?;
     // Starting the node would leave the relay and the gateway with the old cluster.
-    if let Some(remedy) = crate::cluster::unfinished_recovery(parent_dir(&config)) {
+    if let Some(remedy) = crate::commands::cluster::deployment::unfinished_recovery(parent_dir(&config)) {
         let message = "bankctl cluster recover has not finished on this machine";
         return Err(Absence::new(restore::UNFINISHED, message, [remedy]));
     }

@@ -6,6 +6,7 @@ pub mod command;
 pub mod diagnosis;
 pub mod files;
 pub mod paths;
+pub mod raftbankd;
 pub mod ranges;
 pub mod restore;
 pub mod sockets;

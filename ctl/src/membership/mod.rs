@@ -25,7 +25,7 @@ pub use self::slips::{Overrides, confirm_choice};
 pub use self::view::{checked_seats, known_seats, leader_status, removed_first};
 use crate::failure::Failure;
 use crate::output::note;
-use crate::verbs::submit::random_id;
+use crate::submit::random_id;
 
 /// The interval for polling the node's status.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -7,8 +7,8 @@ use proptest::sample::select;
 use raftbank_ledger::{Asset, Day};
 
 use super::tests::priced;
+use crate::commands::accounts::batch::SCHEMA;
 use crate::failure::Failure;
-use crate::verbs::batch::SCHEMA;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Transfer {

@@ -3,7 +3,7 @@
 use raftbank_ledger::Asset;
 
 use super::{asset, needs_flag, priced, read, read_as, refused, warnings};
-use crate::verbs::{batch, linked};
+use crate::commands::accounts::{batch, linked};
 
 const ALLOW: &str = "--allow number-after-amount";
 

@@ -1,7 +1,7 @@
 //! A file is paid if it has one consistent reading. Otherwise the refusal names a flag that selects one.
 
 use super::{asset, needs_flag, priced, read, read_as, refused};
-use crate::verbs::batch;
+use crate::commands::accounts::batch;
 
 /// Like [`needs_flag`], with `--from a`.
 #[track_caller]

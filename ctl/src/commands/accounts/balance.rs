@@ -1,0 +1,118 @@
+//! `balance`: shows a current or past balance, or prints a proof of it.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use raftbank_api::When;
+use raftbank_client::bodies::{AccountBody, BalanceBody, BalanceProofBody, BalanceThenBody};
+use raftbank_client::text::visible;
+use raftbank_client::{AccountNow, Span, account};
+use raftbank_ledger::Account;
+
+use super::list::terms;
+use crate::commands::proofs::checkpoint;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::progress;
+use crate::typed::Moment;
+
+/// `balance`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+Examples:
+  bankctl balance alice
+  bankctl balance alice --local                 # this node's state, possibly stale
+  bankctl balance alice --at 2026-11-30         # at the end of that day
+  bankctl balance alice --at 12 --proof > a.txt # a proof for `bankctl verify-receipt`
+  bankctl balance mallory --proof               # proves that the account does not exist")]
+pub struct BalanceArgs {
+    /// The account.
+    #[arg(allow_hyphen_values = true)]
+    account: String,
+    /// Read this node's possibly stale state, and show its height, without contacting a quorum.
+    #[arg(long, conflicts_with_all = ["at", "proof"])]
+    local: bool,
+    /// Show a past balance: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
+    /// or after a block height.
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
+    at: Option<Moment>,
+    /// Print a proof of the balance, or of the account's absence, that can be verified offline.
+    #[arg(long)]
+    proof: bool,
+    /// Anchor the proof to this checkpoint (for example, one cosigned by a witness) instead of the node's latest.
+    #[arg(long, value_name = "FILE", requires = "proof")]
+    checkpoint: Option<PathBuf>,
+}
+
+impl BalanceArgs {
+    /// Whether the command reads the current balance, without a proof.
+    pub fn is_current(&self) -> bool {
+        self.at.is_none() && !self.proof
+    }
+}
+
+pub async fn run(context: &mut Context, args: BalanceArgs) -> Result<(), Failure> {
+    let account = account(&args.account)?;
+    match args.at {
+        None if args.proof => proof(context, account, None, args.checkpoint.as_deref()).await,
+        Some(Moment { in_utc: When::Height(height), .. }) if args.proof => {
+            proof(context, account, Some(height), args.checkpoint.as_deref()).await
+        }
+        Some(_) if args.proof => {
+            let hint = "bankctl blocks --from WHEN lists blocks with their times";
+            Err(Failure::usage("bad_range", "a balance proof needs a block height: use --at HEIGHT").hint(hint))
+        }
+        Some(at) => past(context, &account, &at).await,
+        None => now(context, &account, args.local).await,
+    }
+}
+
+async fn now(context: &mut Context, account: &Account, local: bool) -> Result<(), Failure> {
+    let details = context.answer(context.node.account_details(account, local)).await?;
+    if local {
+        context.say_who().await;
+    }
+    let (body, found) = (BalanceBody::from(&details), details.balance);
+    context.out.result(&body, || {
+        let AccountNow { name, state, held, pending, height, local } = &found;
+        let show = |units| state.asset.show(units);
+        let available = if details.is_frozen { Some(0) } else { found.spending_limit() };
+        let sign = if *pending > 0 { "+" } else { "" };
+        let notes = [
+            (*held > 0).then(|| format!("held {}", show(*held))),
+            (*held > 0 || state.overdraft() > 0 || details.is_frozen)
+                .then(|| format!("available {}", available.map_or("unlimited".to_owned(), show))),
+            (*pending != 0).then(|| format!("in flight {sign}{}", show(*pending))),
+            Some(terms(state)).filter(|text| !text.is_empty()),
+            body.frozen.map(|_| "frozen".to_owned()),
+            local.then(|| format!("(this node, at height {height})")),
+        ];
+        let pairs = body.metadata.iter().flatten().map(|(key, value)| format!("{}={value:?}", visible(key)));
+        let notes: String = notes.into_iter().flatten().chain(pairs).map(|note| format!("  {note}")).collect();
+        format!("{name}  {}{notes}", state.asset.tell(state.balance))
+    });
+    Ok(())
+}
+
+async fn past(context: &mut Context, account: &Account, at: &Moment) -> Result<(), Failure> {
+    let (context, calendar) = context.for_report(Some(at)).await?;
+    let at = at.on(&calendar);
+    let (state, height) = context.node.balance_then(account, at, progress("blocks")).await?;
+    let (_, end) = calendar.in_words(Span { from: None, to: Some(at) }, 0, height);
+    let body = BalanceThenBody { account: AccountBody::new(account, &state), height };
+    context.out.result(body, || format!("{account}  {}  ({end})", state.asset.tell(state.balance)));
+    Ok(())
+}
+
+async fn proof(
+    context: &mut Context,
+    account: Account,
+    height: Option<u64>,
+    file: Option<&Path>,
+) -> Result<(), Failure> {
+    let head = checkpoint::from_file(file, height.unwrap_or(0))?;
+    let proof = context.node.balance_proof(account, height, head, progress("blocks")).await?;
+    let body = BalanceProofBody::from(&proof);
+    context.out.file(&body, &body.proof);
+    Ok(())
+}

@@ -1,0 +1,173 @@
+//! `get`: the value of a key, or a list of keys.
+
+use std::io::{IsTerminal, stdout};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::Args;
+use raftbank_api::{KeysReply, ValueReply};
+use raftbank_client::journal::csv::{cells, write_rows};
+use raftbank_client::text::write_row;
+use raftbank_ledger::KEY_BYTES_MAX;
+use serde_json::{Value, json};
+
+use crate::args::number;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::csv;
+use crate::output::report::ReportOutput;
+use crate::output::table::Table;
+use crate::output::{Format, bytes, line, note, visible_lines};
+
+const KEY_COLUMNS: [&str; 3] = ["bytes", "key", "key_base64"];
+
+/// `get`.
+#[derive(Clone, Debug, Args)]
+#[command(
+    override_usage = "bankctl get <KEY> [--local]\n       bankctl get --list [PREFIX] [--limit <N>] [--local]",
+    after_help = "\
+Examples:
+  bankctl get motd
+  bankctl get --list           # all keys, with the sizes of their values
+  bankctl get --list prices/   # only keys with this prefix"
+)]
+pub struct GetArgs {
+    /// The key, or with --list a key prefix.
+    #[arg(allow_hyphen_values = true, required_unless_present = "list")]
+    key: Option<String>,
+    /// List keys instead of showing a value.
+    #[arg(long)]
+    list: bool,
+    /// List at most this many keys.
+    #[arg(long, value_name = "N", requires = "list", allow_hyphen_values = true,
+        value_parser = number::<usize, 1, { u64::MAX }>)]
+    limit: Option<usize>,
+    /// Read this node's possibly stale state without contacting a quorum.
+    #[arg(long)]
+    local: bool,
+}
+
+pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
+    let GetArgs { key, list, limit, local } = args;
+    let key = key.unwrap_or_default();
+    if list {
+        return keys(context, &key, limit.unwrap_or(usize::MAX), local).await;
+    }
+    if key.is_empty() || key.len() > KEY_BYTES_MAX {
+        let message = format!("a key must be 1 to {KEY_BYTES_MAX} bytes long, but this one is {}", key.len());
+        return Err(Failure::usage("bad_key", message));
+    }
+    let ValueReply { value, height, .. } = context.answer(context.node.get(key.as_str(), local)).await?;
+    if local {
+        context.say_who().await;
+    }
+    if context.out.is_json() {
+        let object = json!({ "key": key, "value_base64": STANDARD.encode(&value), "height": height });
+        context.out.result(object, String::new);
+        return Ok(());
+    }
+    if stdout().is_terminal() {
+        let text = String::from_utf8_lossy(&value);
+        line(&visible_lines(text.strip_suffix('\n').unwrap_or(&text)));
+    } else {
+        bytes(&value);
+    }
+    Ok(())
+}
+
+async fn keys(context: &mut Context, prefix: &str, limit: usize, local: bool) -> Result<(), Failure> {
+    let mut report = ReportOutput::new(context.out, "keys");
+    let more = write_keys(&mut report, context, prefix, limit, local).await;
+    let is_truncated = more == Ok(true);
+    report.finish(more.map(drop)).await?;
+    if is_truncated {
+        note(&format!("more keys exist; the list was truncated by --limit {limit}"));
+    }
+    Ok(())
+}
+
+/// Writes page after page, and returns whether `limit` cut the list short. Each page is as recent as a `get`, so a key
+/// that is set meanwhile may be missing.
+async fn write_keys(
+    report: &mut ReportOutput,
+    context: &Context,
+    prefix: &str,
+    limit: usize,
+    local: bool,
+) -> Result<bool, Failure> {
+    let (format, mut table) = (context.out.format, Table::new(["KEY", ">BYTES"]));
+    let (mut count, mut after) = (0, None);
+    let (height, more) = loop {
+        let is_first = after.is_none();
+        let KeysReply { height, keys: mut page, next } = context.node.keys(prefix, after, local).await?;
+        let is_cut = page.len() > limit - count;
+        page.truncate(limit - count);
+        let is_last = next.is_none() || count + page.len() == limit;
+        if format == Format::Json && is_first {
+            // The height is that of the last page.
+            report.begin_list(if is_last { json!({ "height": height }) } else { json!({}) }, "keys");
+        }
+        for row in &page {
+            if format == Format::Csv && count == 0 {
+                write_row(&mut report.text, &KEY_COLUMNS);
+            }
+            count += 1;
+            let mut object = row_json(row);
+            match format {
+                Format::Table => table.row(&mut report.text, [shown(&row.0), row.1.to_string()]),
+                Format::Json => report.item(object),
+                Format::Jsonl => {
+                    object["height"] = json!(height);
+                    report.json_line(object);
+                }
+                Format::Csv => {
+                    let row = Vec::from_iter(object.as_object().map(|row| cells(row, csv::audience())));
+                    write_rows(&mut report.text, &KEY_COLUMNS, &row);
+                }
+            }
+        }
+        after = next;
+        if is_last || !report.advance((0, 0)).await {
+            break (height, count == limit && (is_cut || after.is_some()));
+        }
+    };
+    match format {
+        Format::Json => report.end_object(json!({ "prefix": prefix, "height": height, "more": more })),
+        Format::Table if count == 0 => report.text += &format!("no key begins with {prefix:?}\n"),
+        Format::Table => table.flush(&mut report.text),
+        Format::Jsonl | Format::Csv => {}
+    }
+    Ok(more)
+}
+
+/// A key can be any bytes; `key` is there if they are text.
+fn row_json((key, bytes): &(Vec<u8>, u64)) -> Value {
+    let mut object = json!({ "key_base64": STANDARD.encode(key), "bytes": bytes });
+    if let Ok(key) = std::str::from_utf8(key) {
+        object["key"] = json!(key);
+    }
+    object
+}
+
+/// Formats a key for display, quoted and escaped if it has invisible characters.
+pub fn shown(key: &[u8]) -> String {
+    match std::str::from_utf8(key) {
+        Ok(key) if key.trim() == key && !key.contains(raftbank_client::text::is_invisible) => key.to_owned(),
+        _ => format!("{:?}", String::from_utf8_lossy(key)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::shown;
+
+    #[test]
+    fn control_characters_in_keys_are_escaped() {
+        assert_eq!(shown("größe/1 a".as_bytes()), "größe/1 a");
+        assert_eq!(shown(b"\x1b[2J"), r#""\u{1b}[2J""#);
+        assert_eq!(shown("a\u{202e}b".as_bytes()), r#""a\u{202e}b""#);
+        assert_eq!(shown(b"a\n"), r#""a\n""#);
+        assert_eq!(shown(b" a"), r#"" a""#);
+        assert_eq!(shown(b"\xffa"), "\"\u{fffd}a\"");
+    }
+}

@@ -1,0 +1,455 @@
+//! `bankctl shell`: an interactive prompt with history and completion, which scripts and programs can also write to.
+//!
+//! Commands are pipelined if neither can affect the other's result. Results are printed in command order.
+
+mod completion;
+mod input;
+
+use std::collections::VecDeque;
+use std::panic::resume_unwind;
+
+use clap::error::ErrorKind;
+use raftbank_api::FailKind;
+use raftbank_client::account;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use self::input::Input;
+use crate::cli::{self, Args, Verb};
+use crate::context::{Context, SPINNER_DELAY};
+use crate::failure::Failure;
+use crate::files;
+use crate::output::screen;
+use crate::output::{
+    Format, Out, Printed, bounded, bytes, capture, escaped_note, line, note, reader_has_gone, visible_lines,
+};
+
+const HELP: &str = "\
+use ACCOUNT       select the account for balance, transfer, deposit and withdraw
+balance           (also: query) show its balance
+transfer TO N     pay another account
+deposit N         (also: credit N); add a description with --memo TEXT
+withdraw N        (also: debit N)
+exit              quit (or Ctrl-D)
+bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, hold, holds, capture,
+adjust, void, linked, put, get, show, history, statement, search, transaction, refund, freeze, unfreeze, period,
+receipt, status, block, blocks, verify, partition, link
+
+Commands are pipelined: you can enter the next before the previous one completes. Results are printed in order.
+- payments (transfer, hold, deposit, withdraw) run concurrently, unless one pays into an account that another draws on
+- queries (balance, query, accounts, get) run concurrently, but wait for all earlier payments
+- any other command waits for all earlier commands";
+
+/// The most commands in flight. At the limit, no further line is read.
+const IN_FLIGHT_MAX: usize = 32;
+
+/// Runs until the input ends. A failed command does not end the shell.
+pub async fn run(context: &mut Context) -> Result<(), Failure> {
+    let mut shell = Shell { account: None, in_flight: VecDeque::new(), just_started: false, input: Input::open()? };
+    files::reserve_stdin();
+    if shell.input.is_interactive() {
+        note("raftbank shell; type help for commands, exit to quit");
+    }
+    // One object per command, so that a program can tell where a response ends.
+    if context.out.is_json() {
+        context.out.format = Format::Json;
+    }
+    let ended = loop {
+        match shell.next(context).await {
+            // Stop once standard output is closed: the outcomes of further payments would be lost.
+            _ if reader_has_gone() => break Ok(()),
+            Some(Ok(text)) if shell.execute(context, &text).await => {}
+            Some(Err(failure)) if failure.kind == FailKind::Usage => shell.reject("", context.out, failure),
+            Some(Err(failure)) => break Err(failure),
+            _ => break Ok(()),
+        }
+    };
+    shell.wait_for(context, |_| true).await;
+    ended
+}
+
+struct Shell {
+    account: Option<String>,
+    /// The commands in flight, in order.
+    in_flight: VecDeque<InFlight>,
+    /// The last of them was entered just now.
+    just_started: bool,
+    input: Input,
+}
+
+/// A command in flight.
+struct InFlight {
+    /// The line as entered.
+    text: String,
+    effect: CommandEffect,
+    /// Resolves to the command's output.
+    task: JoinHandle<Vec<Printed>>,
+    /// Other commands were in flight too, so its output is labelled with its text.
+    is_labelled: bool,
+}
+
+/// The effect of a command that can be pipelined.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum CommandEffect {
+    /// Prints locally, without a request.
+    Local,
+    Query,
+    /// `None` is `world`, which may have any balance.
+    Payment {
+        from: Option<String>,
+        to: Option<String>,
+    },
+}
+
+impl CommandEffect {
+    /// Returns `None` if the command must wait for all earlier ones.
+    fn of(verb: &Verb) -> Option<Self> {
+        let payment = |from: &str, to: &str| {
+            let [from, to] = [from, to].map(|name| (name != "world").then(|| name.to_owned()));
+            Self::Payment { from, to }
+        };
+        match verb {
+            Verb::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
+            Verb::Hold(args) => Some(payment(&args.from, &args.to)),
+            Verb::Deposit(args) => Some(payment("world", &args.account)),
+            Verb::Withdraw(args) => Some(payment(&args.account, "world")),
+            Verb::Balance(args) => args.is_current().then_some(Self::Query),
+            Verb::Accounts(_) | Verb::Get(_) => Some(Self::Query),
+            _ => None,
+        }
+    }
+
+    /// Returns true if both commands have the same results in either order.
+    fn commutes_with(&self, other: &Self) -> bool {
+        let feeds = |to: &Option<String>, from: &Option<String>| to.is_some() && to == from;
+        match (self, other) {
+            (Self::Local, _) | (_, Self::Local) | (Self::Query, Self::Query) => true,
+            (Self::Payment { from, to }, Self::Payment { from: others_from, to: others_to }) => {
+                !feeds(to, others_from) && !feeds(others_to, from)
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Shell {
+    /// Returns the next line, or `None` at the end of the input. Prints results while it waits.
+    async fn next(&mut self, context: &Context) -> Option<Result<String, Failure>> {
+        while self.in_flight.len() >= IN_FLIGHT_MAX {
+            self.print_next(context).await;
+        }
+        // On a terminal, wait briefly so that most results appear before the next prompt.
+        let just_started = std::mem::take(&mut self.just_started);
+        if just_started && self.input.is_interactive() && timeout(SPINNER_DELAY, self.print_all(context)).await.is_err()
+        {
+            let limit = context.node.timeout().as_secs();
+            note(&format!("no response yet; the result will appear within {limit} s. You can keep typing"));
+        }
+        let prompt = self.account.as_ref().map_or_else(|| "bank> ".to_owned(), |account| format!("{account}> "));
+        loop {
+            tokio::select! {
+                biased;
+                printed = oldest_output(&mut self.in_flight) => self.show(printed, context),
+                text = self.input.next(&prompt) => return text,
+            }
+        }
+    }
+
+    async fn print_all(&mut self, context: &Context) {
+        while !self.in_flight.is_empty() {
+            let printed = oldest_output(&mut self.in_flight).await;
+            self.show(printed, context);
+        }
+    }
+
+    /// Waits for the oldest command, and prints its result.
+    async fn print_next(&mut self, context: &Context) {
+        let printed = context.answer(oldest_output(&mut self.in_flight)).await;
+        self.show(printed, context);
+    }
+
+    /// Prints the oldest command's output, and removes it.
+    fn show(&mut self, mut printed: Vec<Printed>, context: &Context) {
+        let Some(command) = self.in_flight.pop_front() else { return };
+        if command.is_labelled && !context.out.is_json() {
+            let id = printed.iter().find_map(|printed| match printed {
+                Printed::Id(id) => Some(format!(" (id: {id})")),
+                _ => None,
+            });
+            let name = format!("{}{}:", visible_lines(&bounded(command.text.trim())), id.unwrap_or_default());
+            printed.insert(0, Printed::Note(name));
+        }
+        // A value may end without a line break.
+        let last = printed.iter().rev().find_map(|printed| match printed {
+            Printed::Data(data) => data.last(),
+            _ => None,
+        });
+        if last.is_some_and(|last| *last != b'\n') {
+            printed.push(Printed::Data(b"\n".to_vec()));
+        }
+        screen::print_above(|| {
+            for printed in printed {
+                match printed {
+                    Printed::Data(data) => bytes(&data),
+                    Printed::Note(text) => escaped_note(&text),
+                    Printed::Id(_) => {}
+                }
+            }
+        });
+    }
+
+    /// Waits until no command in flight matches the predicate.
+    async fn wait_for(&mut self, context: &Context, predicate: impl Fn(&CommandEffect) -> bool) {
+        while self.in_flight.iter().any(|command| predicate(&command.effect)) {
+            self.print_next(context).await;
+        }
+    }
+
+    /// Starts a command. Its output is buffered, and printed in order.
+    fn begin(&mut self, text: &str, effect: CommandEffect, work: impl Future<Output = ()> + Send + 'static) {
+        self.just_started = true;
+        let is_labelled = !self.in_flight.is_empty();
+        self.in_flight.iter_mut().for_each(|command| command.is_labelled = true);
+        self.in_flight.push_back(InFlight {
+            text: text.to_owned(),
+            effect,
+            task: tokio::spawn(capture(work)),
+            is_labelled,
+        });
+    }
+
+    /// Reports an invalid line, in order with the other results.
+    fn reject(&mut self, text: &str, out: Out, failure: Failure) {
+        self.begin(text, CommandEffect::Local, async move { out.failure(&failure) });
+    }
+
+    /// Executes one line. Returns false to exit.
+    async fn execute(&mut self, context: &Context, text: &str) -> bool {
+        let out = context.out;
+        let Args { options, verb, question, .. } = match self.read(text) {
+            Ok(ParsedLine::Empty) => return true,
+            Ok(ParsedLine::Exit) => return false,
+            Ok(ParsedLine::Help) => {
+                self.begin(text, CommandEffect::Local, async { line(HELP) });
+                return true;
+            }
+            Ok(ParsedLine::Command(args)) => *args,
+            Err(LineError::Usage(failure)) => {
+                self.reject(text, out, failure);
+                return true;
+            }
+            Err(LineError::Arguments(error)) => {
+                self.begin(text, CommandEffect::Local, async move {
+                    match out.is_json() && error.use_stderr() {
+                        true => out.failure(&Failure::from_clap(&error)),
+                        false => out.usage(&error),
+                    }
+                });
+                return true;
+            }
+        };
+        let mut context = match options.with_node_selected(&context.sockets).await {
+            Ok(options) => context.overridden_by(options),
+            Err(failure) => {
+                self.reject(text, out, failure);
+                return true;
+            }
+        };
+        let Some(effect) = CommandEffect::of(&verb) else {
+            self.wait_for(&context, |_| true).await;
+            if question.is_some_and(|question| crate::prompt::is_declined(question, false)) {
+                out.failure(&crate::prompt::cancelled());
+            } else if let Err(failure) = cli::dispatch(&mut context, verb).await {
+                out.failure(&failure);
+            }
+            return true;
+        };
+        self.wait_for(&context, |before| !effect.commutes_with(before)).await;
+        self.begin(text, effect, async move {
+            if let Err(failure) = cli::dispatch(&mut context, verb).await {
+                out.failure(&failure);
+            }
+        });
+        true
+    }
+
+    /// Parses a line.
+    fn read(&mut self, text: &str) -> Result<ParsedLine, LineError> {
+        let usage = |message: String| Err(LineError::Usage(Failure::usage("usage", message)));
+        let words = split(text);
+        // After a failed or mistyped `use`, the next payment must not come from the previous account.
+        let first_word =
+            words.as_ref().map_or(text.split_whitespace().next(), |words| words.first().map(String::as_str));
+        if first_word.is_some_and(|word| strsim::osa_distance(&word.to_lowercase(), "use") <= 1) {
+            self.account = None;
+        }
+        let words = match words {
+            Ok(words) => words,
+            Err(problem) => return usage(problem),
+        };
+        let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
+        match words[..] {
+            [] => return Ok(ParsedLine::Empty),
+            ["exit" | "quit"] => return Ok(ParsedLine::Exit),
+            ["help"] => return Ok(ParsedLine::Help),
+            ["use", name] => {
+                self.account = Some(account(name).map_err(|error| LineError::Usage(error.into()))?.to_string());
+                return Ok(ParsedLine::Empty);
+            }
+            ["use", ..] => return usage("use needs exactly one account; no account is selected now".to_owned()),
+            _ => {}
+        }
+        if words[0] == "query" {
+            words[0] = "balance";
+        }
+        if cli::command().find_subcommand(words[0]).is_none() {
+            let failure = Failure::usage("usage", format!("Invalid command {:?}; help lists the commands", words[0]));
+            return Err(LineError::Usage(Failure { next: Vec::from_iter(cli::advice(words[0])), ..failure }));
+        }
+        let args = self.parse(words)?;
+        match args.verb {
+            Verb::Shell | Verb::Cluster(_) | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
+                usage("this command is not available in the shell".to_owned())
+            }
+            _ => Ok(ParsedLine::Command(Box::new(args))),
+        }
+    }
+
+    /// Parses a command. The selected account fills in if the command is incomplete without it.
+    fn parse<'a>(&'a self, mut words: Vec<&'a str>) -> Result<Args, LineError> {
+        let takes_account = ["balance", "transfer", "deposit", "credit", "withdraw", "debit"].contains(&words[0]);
+        // With its unquoted memo, `withdraw 10 --memo order 17` would otherwise take 17 from an account named 10.
+        let is_option = |word: &str| ["--memo", "--id", "--date", "--meta", "--dry-run"].contains(&word);
+        let is_short = match words[..] {
+            ["deposit" | "credit" | "withdraw" | "debit", _, next, ..] => is_option(next),
+            ["transfer", _, amount, next, ..] if self.account.is_some() => {
+                is_option(next) && amount.chars().all(|c| c.is_ascii_digit() || c == '.')
+            }
+            _ => false,
+        };
+        let unselected = || {
+            let message = "no account selected; give all arguments first, or select an account with: use ACCOUNT";
+            LineError::Usage(Failure::usage("usage", message))
+        };
+        if is_short {
+            words.insert(1, self.account.as_deref().ok_or_else(unselected)?);
+        }
+        words.insert(0, "bankctl");
+        let error = match cli::parse(&words) {
+            Err(error) if takes_account && error.kind() == ErrorKind::MissingRequiredArgument => error,
+            parsed => return parsed.map_err(LineError::Arguments),
+        };
+        words.insert(2, self.account.as_deref().unwrap_or("ACCOUNT"));
+        match (cli::parse(&words), &self.account) {
+            (completed, Some(_)) => completed.map_err(LineError::Arguments),
+            (Ok(_), None) => Err(unselected()),
+            (Err(_), None) => Err(LineError::Arguments(error)),
+        }
+    }
+}
+
+/// A parsed line.
+enum ParsedLine {
+    Empty,
+    Exit,
+    Help,
+    Command(Box<Args>),
+}
+
+/// The reason why a line cannot be executed.
+enum LineError {
+    Usage(Failure),
+    /// The arguments are invalid, or ask for help.
+    Arguments(clap::Error),
+}
+
+/// Waits for the output of the oldest command. Never resolves if there is none.
+async fn oldest_output(in_flight: &mut VecDeque<InFlight>) -> Vec<Printed> {
+    match in_flight.front_mut() {
+        Some(command) => (&mut command.task).await.unwrap_or_else(|error| resume_unwind(error.into_panic())),
+        None => std::future::pending().await,
+    }
+}
+
+/// Splits a line at whitespace outside quotes, or parses it as a JSON array of arbitrary words.
+///
+/// Deliberately not POSIX rules: existing scripts rely on `\` and `#` being ordinary characters, as in `--memo #17`.
+pub fn split(text: &str) -> Result<Vec<String>, String> {
+    if text.trim_start().starts_with('[') {
+        return serde_json::from_str(text)
+            .map_err(|_| "a line that starts with [ must be a JSON array of strings".to_owned());
+    }
+    let (mut words, mut word, mut quote, mut started) = (Vec::new(), String::new(), None, false);
+    for c in text.chars() {
+        match quote {
+            Some(end) if c == end => quote = None,
+            Some(_) => word.push(c),
+            None if c == '"' || c == '\'' => {
+                quote = Some(c);
+                started = true;
+            }
+            None if c.is_whitespace() => {
+                if started || !word.is_empty() {
+                    words.push(std::mem::take(&mut word));
+                    started = false;
+                }
+            }
+            None => word.push(c),
+        }
+    }
+    if quote.is_some() {
+        return Err("unterminated quote".to_owned());
+    }
+    if started || !word.is_empty() {
+        words.push(word);
+    }
+    Ok(words)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CommandEffect, split};
+    use crate::cli;
+
+    fn effect(line: &str) -> Option<CommandEffect> {
+        let words = std::iter::once("bankctl").chain(line.split_whitespace());
+        CommandEffect::of(&cli::parse(words).expect(line).verb)
+    }
+
+    #[test]
+    fn only_independent_commands_are_pipelined() {
+        let commute = |first, second| {
+            let (first, second) = (effect(first).expect(first), effect(second).expect(second));
+            assert_eq!(first.commutes_with(&second), second.commutes_with(&first));
+            second.commutes_with(&first)
+        };
+        assert!(commute("transfer a b 1", "transfer a b 1") && commute("transfer a b 1", "transfer c b 1"));
+        assert!(
+            commute("credit a 1", "credit a 1")
+                && commute("debit a 1", "credit b 1")
+                && commute("balance a", "accounts")
+        );
+        assert!(!commute("credit a 1", "debit a 1"), "the deposit must come first");
+        assert!(!commute("deposit a 1", "hold a b 1") && !commute("hold a b 1", "balance a"));
+        assert!(!commute("transfer a b 1", "transfer b c 1") && !commute("transfer a b 1", "balance c"));
+        for line in ["open a", "transfer --batch f", "balance a --at 1", "status", "partition heal", "put k v"] {
+            assert_eq!(effect(line), None, "{line}");
+        }
+        // Each would change the result of a payment from `a` by overtaking it.
+        for line in ["transfer a b 1 --force", "draw a,b c 1", "sweep a c", "adjust h 1", "capture h"] {
+            assert_eq!(effect(line), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn splits_words_and_quotes() {
+        assert_eq!(
+            split("transfer a b 1 --memo 'two words'"),
+            Ok(["transfer", "a", "b", "1", "--memo", "two words"].map(str::to_owned).to_vec())
+        );
+        assert_eq!(split("  put k \"\" "), Ok(["put", "k", ""].map(str::to_owned).to_vec()));
+        assert_eq!(split(r#"#17 a\b "c\""#), Ok(["#17", r"a\b", r"c\"].map(str::to_owned).to_vec()));
+        assert_eq!(split(""), Ok(Vec::new()));
+        assert!(split("put k 'open").is_err());
+    }
+}

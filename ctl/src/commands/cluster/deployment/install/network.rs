@@ -1,0 +1,113 @@
+//! The checks that need the network: this machine's address, its ports, and whether the member has run before.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpListener};
+use std::time::Duration;
+
+use raftbank_api::printable;
+use raftbank_api::relay_problem::RelayProblem;
+use raftbank_wire::inquiry::{Inquiry, Verdict};
+
+use crate::commands::cluster::deployment::address::Address;
+use crate::commands::cluster::deployment::bundle::Bundle;
+use crate::commands::cluster::deployment::systemd;
+use crate::failure::Failure;
+use crate::output::note;
+
+/// A running node tries each relay within this time: it waits up to 2 s for a connection, and 2 s between attempts.
+const RECONNECT_WAIT: Duration = Duration::from_secs(5);
+/// A relay's words are untrusted, and are truncated to this many bytes.
+const REASON_BYTES_MAX: usize = 1_000;
+
+/// Checks that the bundle is for this machine. Returns where its relay listens, if it runs one.
+pub async fn relay_socket(bundle: &Bundle, is_behind_nat: bool) -> Result<Option<SocketAddr>, Failure> {
+    let Bundle { node, address, .. } = bundle;
+    let unresolved = |error| {
+        Failure::usage("unknown_host", format!("cannot resolve {}, the machine of {node}: {error}", address.host))
+            .hint("add it to DNS, or to /etc/hosts on every member")
+    };
+    if !is_behind_nat && !address.is_local().await.map_err(unresolved)? {
+        let message = format!("this bundle is for {node} on {}, which is not this machine", address.host);
+        let next = ["install it there", "if that address is forwarded to this machine, add --nat"];
+        return Err(Failure { next: next.map(str::to_owned).into(), ..Failure::usage("other_machine", message) });
+    }
+    Ok(bundle.runs_relay().then(|| address.listen_socket(is_behind_nat)))
+}
+
+/// Checks that a unit can listen on its socket. Returns a listener on it, unless the unit is already running.
+pub async fn check_port(socket: Option<SocketAddr>, unit: &str) -> Result<Option<TcpListener>, Failure> {
+    let Some(socket) = socket else { return Ok(None) };
+    match TcpListener::bind(socket) {
+        Ok(listener) => Ok(Some(listener)),
+        Err(error) if error.kind() == ErrorKind::AddrInUse && systemd::is_up(unit).await => Ok(None),
+        Err(error) => Err(Failure::usage("port_taken", format!("{unit} cannot listen on {socket}: {error}"))
+            .hint(format!("find what uses the port with: ss -ltnp sport = :{}", socket.port()))),
+    }
+}
+
+/// Fails if a running member has met this one. `own_relay` is the port of this machine's relay, while that is down.
+pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option<&TcpListener>) -> Result<(), Failure> {
+    let node = &bundle.node;
+    let known = |by: &str| {
+        let message = format!(
+            "{} has already met {node}, so this bundle was used before. With an empty disk, {node} could vote twice or \
+             sign a fork",
+            printable(by, REASON_BYTES_MAX)
+        );
+        Failure { next: bundle.renewal(), ..Failure::usage("member_known", message) }
+    };
+    let mut is_answered = false;
+    let mut unreachable = Vec::new();
+    let mut foreign = Vec::new();
+    for relay in bundle.relays.iter().filter(|relay| own_relay.is_none() || **relay != bundle.address) {
+        match inquiry.ask(&relay.to_string()).await {
+            Verdict::Unknown => is_answered = true,
+            Verdict::KnownBy(name) => return Err(known(&name)),
+            // After a recovery, a machine's relay serves the old cluster until that machine is rebuilt too.
+            Verdict::Refused(why) if bundle.joins && is_foreign(&why) => foreign.push((relay, why)),
+            Verdict::Refused(why) => return Err(refusal(bundle, relay, &why)),
+            Verdict::Unreachable(why) => unreachable.push(format!("{relay} ({why})")),
+        }
+    }
+    if is_answered {
+        for (relay, _) in foreign {
+            note(&format!(
+                "warning: the relay at {relay} still serves another cluster. Install that machine's bundle with --rebuild"
+            ));
+        }
+        return Ok(());
+    }
+    if let Some((relay, why)) = foreign.first() {
+        return Err(refusal(bundle, relay, why));
+    }
+    // The relays' machines may be lost, while a member without a relay is still running and trying to reach them.
+    if let Some(listener) = own_relay {
+        let listen = || {
+            listener.set_nonblocking(true)?;
+            tokio::net::TcpListener::from_std(listener.try_clone()?)
+        };
+        let listener = listen().map_err(|error: io::Error| Failure::internal(error.to_string()))?;
+        if let Some(name) = inquiry.listen(listener, RECONNECT_WAIT).await {
+            return Err(known(&name));
+        }
+    }
+    if bundle.joins && !unreachable.is_empty() {
+        // This cluster was running when the bundle was written.
+        let message = format!("cannot reach any relay: {}", unreachable.join(", "));
+        let next = vec![
+            "check that the relays are running and that no firewall blocks them, and run this command again".to_owned(),
+            format!("if they are gone, get a new bundle on a member: bankctl cluster add {node}={}", bundle.address),
+        ];
+        return Err(Failure { next, ..Failure::usage("no_relay", message) });
+    }
+    Ok(())
+}
+
+fn is_foreign(why: &str) -> bool {
+    matches!(RelayProblem::of(why), Some(RelayProblem::OtherCluster | RelayProblem::WrongSecret))
+}
+
+fn refusal(bundle: &Bundle, relay: &Address, why: &str) -> Failure {
+    let message = format!("the relay at {relay} refuses {}: {}", bundle.node, printable(why, REASON_BYTES_MAX));
+    Failure { next: bundle.renewal(), ..Failure::usage("relay_refuses", message) }
+}

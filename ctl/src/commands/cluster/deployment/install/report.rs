@@ -1,0 +1,148 @@
+//! The end of an installation: the cluster's state and the next steps.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use raftbank_api::{MemberPart, StatusReply};
+use raftbank_client::NodeClient;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::plan::Plan;
+use crate::commands::cluster::deployment::next_steps;
+use crate::commands::cluster::restore::shell_path;
+use crate::commands::cluster::status;
+use crate::failure::Failure;
+use crate::membership;
+use crate::output::{Out, note, table};
+
+const STATUS_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long members that are connected get to elect a leader, and a new one to catch up.
+const SETTLE_WAIT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const AFTER_RESTORE: [&str; 4] = [
+    "settle dropped payments, repeat dropped freezes and revocations, then let clients in: systemctl enable --now raftbank-httpd",
+    "add the other members: bankctl cluster add NAME=ADDRESS",
+    "save a new keys file with bankctl keys; the file from bankctl cluster new does not match a restored ledger",
+    "run systemctl start raftbank-backup, and copy /var/backups/raftbank off-site (backup.md)",
+];
+
+pub struct Report {
+    status: StatusReply,
+    units: Vec<String>,
+    summary: String,
+    next: Vec<String>,
+    old_data: Option<PathBuf>,
+}
+
+/// Waits until a new member votes, or until a learner has the leader's blocks.
+pub async fn wait_until_caught_up(plan: &Plan<'_>) -> Result<(), Failure> {
+    let name = &plan.bundle.node;
+    note(&format!("waiting for {name} to catch up. If you interrupt this, {name} continues"));
+    let node = NodeClient::new(&plan.node_socket, STATUS_TIMEOUT);
+    let waited =
+        membership::wait_on_own_node(&node, name, &format!("{name} is installed, but has not caught up")).await;
+    let next =
+        vec!["find the cause with bankctl doctor, and follow the progress with bankctl status --watch".to_owned()];
+    waited.map_err(|failure| Failure { next, ..failure })
+}
+
+/// Waits briefly for the new nodes to settle. `old_data` is where `--rebuild` has put the previous data directory.
+pub async fn observe(plans: &[Plan<'_>], units: Vec<String>, old_data: Option<PathBuf>) -> Result<Report, Failure> {
+    let plan = &plans[0];
+    let bundle = plan.bundle;
+    let names: Vec<&str> = plans.iter().map(|plan| plan.bundle.node.as_str()).collect();
+    let part =
+        |status: &StatusReply, plan: &Plan<'_>| membership::member(status, &plan.bundle.node).map(|own| own.part);
+    let have_joined = |status: &StatusReply| {
+        plans.iter().all(|plan| part(status, plan).is_some_and(|part| part != MemberPart::Joining))
+    };
+    let node = NodeClient::of_any(vec![plan.node_socket.clone()], STATUS_TIMEOUT);
+    let deadline = Instant::now() + SETTLE_WAIT;
+    let status = loop {
+        let status = node.status().await?;
+        let have_met = status.members.iter().all(|other| other.reachable || !names.contains(&other.id.as_str()));
+        let is_serving = status.leader.is_some() && have_joined(&status);
+        let awaits_other_machines = !has_quorum(&status) && !bundle.joins;
+        let is_settled = have_met && (is_serving || awaits_other_machines);
+        if is_settled || Instant::now() >= deadline {
+            break status;
+        }
+        sleep(POLL_INTERVAL).await;
+    };
+    let mut next = Vec::new();
+    let installed = format!("{} {} installed", names.join(", "), if names.len() == 1 { "is" } else { "are" });
+    let missing: Vec<&str> = status.members.iter().filter(|other| !other.reachable).map(|other| &*other.id).collect();
+    let summary = match &status.leader {
+        _ if !have_joined(&status) => {
+            next.push("follow it with: bankctl status".to_owned());
+            format!("{installed}. A new member becomes a voter once it has copied the ledger.")
+        }
+        _ if part(&status, plan) == Some(MemberPart::Learner) => {
+            format!("{installed} as a learner, which copies the ledger and does not vote.")
+        }
+        Some(leader) => format!("{installed}. The cluster is serving, and {leader} is its leader."),
+        None => format!("{installed}. The cluster serves once a quorum of its members is connected."),
+    };
+    if bundle.shares_machine() {
+        next.extend(missing.iter().map(|name| {
+            format!("{name} is not reachable: install {name}.bundle here too, or see systemctl status raftbankd@{name}")
+        }));
+    } else if !missing.is_empty() {
+        let missing = missing.join(", ");
+        next.push(format!(
+            "not reachable yet: {missing}. If a member is not set up yet, run on its machine: bankctl cluster install \
+             NAME.bundle"
+        ));
+        next.push("if a member is set up but stays unreachable, run bankctl doctor there".to_owned());
+    }
+    for step in plans.iter().flat_map(|plan| &plan.bundle.next) {
+        if !next.contains(step) {
+            next.push(step.clone());
+        }
+    }
+    next.push(match bundle.shares_machine() {
+        true => "delete any copies of the bundles".to_owned(),
+        false => format!("delete the original of {}.bundle, and any other copy", bundle.node),
+    });
+    next.extend(
+        old_data
+            .iter()
+            .map(|dir| format!("once you no longer need the old data as evidence: rm -r {}", shell_path(dir))),
+    );
+    if plan.is_restored() {
+        next.extend(AFTER_RESTORE.map(str::to_owned));
+    } else if missing.is_empty() && !bundle.joins {
+        next.push("check this machine: bankctl doctor".to_owned());
+        next.push("create a token for the web UI and the HTTP API: raftbank-httpd token add NAME --role pay".into());
+        next.push("copy /var/backups/raftbank off-site (backup.md)".to_owned());
+    }
+    Ok(Report { status, units, summary, next, old_data })
+}
+
+fn has_quorum(status: &StatusReply) -> bool {
+    let voters = || status.members.iter().filter(|member| member.part == MemberPart::Voter);
+    2 * voters().filter(|member| member.reachable).count() > voters().count()
+}
+
+impl Report {
+    /// `restored` is the JSON report of a restore.
+    pub fn print(&self, out: Out, restored: Option<Value>) {
+        let Self { status, units, summary, next, old_data } = self;
+        let mut object =
+            json!({ "id": status.node, "units": units, "status": status::as_json(status, None), "next": next });
+        if let Some(dir) = old_data {
+            object["old_data"] = dir.to_string_lossy().into();
+        }
+        if let Some(restored) = restored {
+            object["restore"] = restored;
+        }
+        out.result(object, || {
+            let rows = status.members.iter().map(|member| {
+                let reachable = if member.reachable { "yes" } else { "no" };
+                [member.id.clone(), reachable.to_owned(), member.height.to_string()]
+            });
+            format!("\n{}\n\n{summary} {}", table(["MEMBER", "REACHABLE", ">HEIGHT"], rows), next_steps(next))
+        });
+    }
+}

@@ -1,0 +1,170 @@
+//! The record of a recovery, from its confirmation until its report is printed.
+//!
+//! It does not say whether the identity has changed, because a kill could come between that change and the record. The
+//! data directory itself is the evidence.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use raftbank_os::file::sync_dir;
+use raftbank_os::write::{Owner, replace_private};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::comparison::Comparison;
+use super::local_node::NodeState;
+use crate::commands::cluster::deployment::address::Placement;
+use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
+use crate::commands::cluster::deployment::config::ETC;
+use crate::failure::Failure;
+use crate::local::files::{self, FileError};
+
+const FILE_NAME: &str = "unfinished-recovery";
+
+/// Only root can read it, because a bundle holds a private key. It has no `Debug` for the same reason.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Journal {
+    /// The command that finishes the recovery.
+    pub command: String,
+    /// Where the keys file and the bundles go.
+    pub dir: PathBuf,
+    /// As the operator has named them.
+    pub members: Vec<Placement>,
+    /// The cluster that is recovered.
+    pub previous_cluster: String,
+    /// The last block that is kept.
+    pub height: u64,
+    pub time_ms: Option<u64>,
+    /// The cluster of the data that this machine had at the confirmation.
+    replaced_cluster: Option<String>,
+    /// The new cluster, once its node has started.
+    pub cluster: Option<String>,
+    /// This machine's bundle, for a restore.
+    pub bundle: Option<Bundle>,
+    /// Where the old data directory is kept.
+    pub old_data: Option<PathBuf>,
+    /// The JSON report of this run's restore. It can be large, so it is not stored.
+    #[serde(skip)]
+    pub restore_report: Option<Value>,
+}
+
+impl Journal {
+    pub fn new(
+        command: String,
+        comparison: &Comparison,
+        state: &NodeState,
+        members: Vec<Placement>,
+    ) -> Result<Self, Failure> {
+        let dir = std::env::current_dir().map_err(|error| unwritable(Path::new("."), &error))?;
+        let replaced_cluster = match state {
+            NodeState::Known(report) => Some(hex::encode(report.cluster_id)),
+            _ => None,
+        };
+        Ok(Self {
+            command,
+            dir,
+            members,
+            previous_cluster: hex::encode(comparison.cluster_id),
+            height: comparison.end.height,
+            time_ms: comparison.end.time_ms,
+            replaced_cluster,
+            ..Self::default()
+        })
+    }
+
+    pub fn read() -> Result<Option<Self>, Failure> {
+        Self::read_in(Path::new(ETC)).map_err(|why| {
+            Failure::usage("bad_config", why).hint("if bankctl status shows the new cluster, delete that file")
+        })
+    }
+
+    fn read_in(etc: &Path) -> Result<Option<Self>, String> {
+        let path = etc.join(FILE_NAME);
+        match files::text(&path) {
+            Ok(text) => serde_json::from_str(&text).map_err(|_| format!("{} is damaged", path.display())),
+            Err(FileError::Missing(_)) => Ok(None),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Returns once the journal is durable.
+    pub fn write(&self) -> Result<(), Failure> {
+        let path = Path::new(ETC).join(FILE_NAME);
+        let text = serde_json::to_vec(self).map_err(|error| unwritable(&path, &error.into()))?;
+        replace_private(&path, &text, Owner::Writer).map_err(|error| unwritable(&path, &error))
+    }
+
+    pub fn remove() -> Result<(), Failure> {
+        let path = Path::new(ETC).join(FILE_NAME);
+        match std::fs::remove_file(&path).and_then(|()| sync_dir(Path::new(ETC))) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(unwritable(&path, &error)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the machine had no member that the recovery could read.
+    pub fn is_blank_machine(&self) -> bool {
+        self.replaced_cluster.is_none() && self.old_data.is_none()
+    }
+
+    /// Whether this recovery has given the node its new identity. The journal of an abandoned recovery must not keep a
+    /// later one from happening, so the new cluster must also be able to serve.
+    pub fn is_founded(&self, state: &NodeState) -> bool {
+        let NodeState::Known(report) = state else { return false };
+        let cluster = hex::encode(report.cluster_id);
+        match &self.cluster {
+            Some(new) => *new == cluster && (report.is_sole_voter || report.leader.is_some()),
+            None => {
+                let is_old = cluster == self.previous_cluster || self.replaced_cluster == Some(cluster);
+                !is_old && report.is_sole_voter
+            }
+        }
+    }
+}
+
+/// Returns the remedy if a recovery on this machine has not finished.
+pub fn unfinished_recovery(etc: &Path) -> Option<String> {
+    let path = etc.join(FILE_NAME);
+    if !path.exists() {
+        return None;
+    }
+    let command = Journal::read_in(etc).ok().flatten().map(|journal| journal.command);
+    Some(format!(
+        "unless it is still running, run as root: {}. If you have given it up or finished it by hand: rm {}",
+        command.as_deref().unwrap_or("bankctl cluster recover, with the same options"),
+        path.display()
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::survivor::SurvivorReport;
+
+    use super::*;
+
+    fn id(cluster: u8) -> String {
+        hex::encode([cluster; 32])
+    }
+
+    fn node(cluster: u8, is_sole_voter: bool, leader: Option<&str>) -> NodeState {
+        let leader = leader.map(str::to_owned);
+        NodeState::Known(SurvivorReport { cluster_id: [cluster; 32], is_sole_voter, leader, ..Default::default() })
+    }
+
+    #[test]
+    fn recovery_continues_only_with_the_identity_that_it_has_made() {
+        // Cluster 1 is restored on a machine with data of cluster 2.
+        let confirmed = Journal { previous_cluster: id(1), replaced_cluster: Some(id(2)), ..Journal::default() };
+        assert!(!confirmed.is_founded(&NodeState::NoData));
+        assert!(!confirmed.is_founded(&node(1, true, None)));
+        assert!(!confirmed.is_founded(&node(2, true, None)), "the old data is still in place");
+        assert!(confirmed.is_founded(&node(3, true, None)));
+        assert!(!confirmed.is_founded(&node(3, false, None)), "the machine has joined another cluster since");
+
+        let started = Journal { cluster: Some(id(3)), ..confirmed };
+        assert!(started.is_founded(&node(3, true, None)));
+        assert!(started.is_founded(&node(3, false, Some("n2 leads it"))), "bundles were installed meanwhile");
+        assert!(!started.is_founded(&node(3, false, None)), "the new cluster has lost its quorum too");
+        assert!(!started.is_founded(&node(4, true, None)));
+    }
+}

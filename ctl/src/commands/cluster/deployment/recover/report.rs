@@ -1,0 +1,352 @@
+//! What `cluster recover` tells the operator: the comparison, the plan, a refusal, and the steps that remain.
+
+use std::path::{Path, PathBuf};
+
+use raftbank_api::StatusReply;
+use raftbank_client::{NodeClient, when};
+use raftbank_frontend::words::listed;
+use serde_json::{Value, json};
+
+use super::comparison::{Comparison, Condition, Objection, Origin, Place, Source};
+use super::journal::Journal;
+use super::local_node::LocalNode;
+use super::members::{self, Members};
+use crate::commands::cluster::deployment::address::Placement;
+use crate::commands::cluster::deployment::bundle::Bundle;
+use crate::commands::cluster::deployment::copy;
+use crate::commands::cluster::restore::shell_path;
+use crate::failure::Failure;
+use crate::output::fit;
+use crate::output::{Out, note, table};
+
+const LINE_WIDTH: usize = 79;
+
+/// The new cluster, and the files that were written for it.
+pub struct Recovered<'a> {
+    pub status: &'a StatusReply,
+    pub journal: &'a Journal,
+    pub keys: PathBuf,
+    /// Those that are not installed yet.
+    pub bundles: Vec<(PathBuf, Bundle)>,
+    /// The members that an earlier run has added, and this one does not name.
+    pub unnamed: Vec<String>,
+    pub has_gateway: bool,
+}
+
+impl Recovered<'_> {
+    pub fn cluster(&self) -> String {
+        hex::encode(self.status.cluster_id)
+    }
+}
+
+/// The chosen source, and then the others.
+fn all_sources(comparison: &Comparison) -> Vec<Source> {
+    let condition = if comparison.is_fenced { Condition::Fenced } else { Condition::Usable };
+    let chosen = Source {
+        place: comparison.place.clone(),
+        condition,
+        cluster_id: Some(comparison.cluster_id),
+        end: Some(comparison.end),
+    };
+    [chosen].into_iter().chain(comparison.others.iter().cloned()).collect()
+}
+
+fn state(source: &Source, comparison: &Comparison) -> &'static str {
+    match source.condition {
+        Condition::Unreadable(_) => "unreadable",
+        Condition::Fenced => "fenced",
+        _ if source.place == comparison.place => "chosen",
+        _ if source.cluster_id != Some(comparison.cluster_id) => "other cluster",
+        Condition::Forked => "forked",
+        Condition::Unreachable => "unreachable",
+        Condition::Usable if source.end.is_some_and(|end| end.is_ahead_of(&comparison.end)) => "ahead",
+        Condition::Usable => "not ahead",
+    }
+}
+
+pub fn show_sources(out: Out, comparison: &Comparison) {
+    let mut rows = Vec::new();
+    for source in all_sources(comparison) {
+        let height = source.end.map_or_else(|| "-".to_owned(), |end| end.height.to_string());
+        let time = source.end.and_then(|end| end.time_ms).map_or_else(|| "-".to_owned(), when::local);
+        let name = match &source.place {
+            Place::Own(name) => format!("{name}, on this machine"),
+            Place::Peer(name) => name.clone(),
+            Place::Backup { root, .. } => root.display().to_string(),
+        };
+        rows.push([height, time, state(&source, comparison).to_owned(), name]);
+    }
+    out.tell(&format!("\n{}\n", table([">HEIGHT", "LAST BLOCK", "STATE", "SOURCE"], rows)));
+}
+
+/// The message gives only the reason, so that `--force` can repeat it as a warning.
+pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNode, members: &Members) -> Failure {
+    match objection {
+        Objection::Serving => {
+            Failure::usage("has_leader", format!("{} is serving as the only voter, so it needs no recovery", node.name))
+                .hint("if an earlier recovery has written bundles, install them. To add a member: bankctl cluster add")
+                .then(format!("to replace this ledger, first run: systemctl stop {}", node.unit))
+        }
+        Objection::Outdated(source) => {
+            let message = format!(
+                "{} belongs to another cluster, and has more and later blocks than {}",
+                source.place.name(),
+                comparison.place.name()
+            );
+            let mut next = use_instead(&source.place, node, members);
+            next[0].insert_str(0, "if that cluster has replaced the chosen one, ");
+            next.push("only if the chosen cluster was production last, add --force".to_owned());
+            Failure { next, ..Failure::usage("source_behind", message) }
+        }
+        Objection::Leader(evidence) => {
+            let message = format!("the old cluster has a leader ({evidence}), so a new cluster would fork the ledger");
+            let instead = if comparison.others.iter().any(|source| source.condition == Condition::Forked) {
+                "this member may have payments that the others lack: follow runbook.md, Forked ledger"
+            } else {
+                "to bring a broken member back, rebuild it instead (membership.md, Rebuild a member)"
+            };
+            Failure::usage("has_leader", message)
+                .hint(instead)
+                .then("to replace a cluster that works, first stop all its nodes: systemctl stop raftbankd")
+        }
+        Objection::Successor(relay) => {
+            let message = format!(
+                "the relay at {relay} serves another cluster, so this ledger has probably been recovered there already"
+            );
+            Failure::usage("already_recovered", message)
+                .hint(format!(
+                    "check with bankctl status on that machine, and add this machine there: bankctl cluster add {}=ADDRESS",
+                    node.name
+                ))
+                .then("if that cluster is older than this one, stop its relay, and repeat this command")
+        }
+        Objection::Fenced => {
+            let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name);
+            Failure::usage("member_fenced", message).hint(
+                "run this command on a member that is not fenced, or recover from a backup with --from-backup DIR",
+            )
+        }
+        Objection::Behind(source) => {
+            let height = source.height();
+            let message = format!(
+                "{} has newer blocks than {}: it ends at block {height}, not {}",
+                source.place.name(),
+                comparison.place.name(),
+                comparison.end.height
+            );
+            Failure { next: use_instead(&source.place, node, members), ..Failure::usage("source_behind", message) }
+        }
+    }
+}
+
+/// The steps that recover from another source, with the same machines.
+fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String> {
+    let here = members::command(node.instance(), &members.others);
+    match place {
+        Place::Own(_) => vec![format!("recover from this machine's data instead: {here}")],
+        Place::Backup { path, .. } => vec![
+            format!("recover from that backup instead: {here} --from-backup {}", shell_path(path)),
+            "add --keys FILE with your saved keys file, which shows that the backup was not forged".to_owned(),
+        ],
+        Place::Peer(name) => {
+            let mut others = members.others.clone();
+            others.retain(|other| other.name.as_str() != name);
+            // This machine becomes one of the other members there.
+            let own = members.own_placement().ok().filter(|_| !members.others.is_empty());
+            others.splice(..0, own);
+            match node.instance() {
+                Some(_) => vec![format!("recover from {name} instead: {}", members::command(Some(name), &others))],
+                None => vec![format!("run on the machine of {name} instead: {}", members::command(None, &others))],
+            }
+        }
+    }
+}
+
+pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
+    let own = &members.own_name;
+    let mut lines = vec![
+        format!("{own} becomes the only member of a new cluster, with a new cluster id."),
+        format!("It keeps the ledger up to {}.", block(comparison.end.height, comparison.end.time_ms)),
+        "Any later payment or token revocation is lost, even if it was acknowledged.".to_owned(),
+    ];
+    let unreachable = comparison.unreachable();
+    if !unreachable.is_empty() {
+        lines.push(format!("These may be on {}. If you can start a member, do that instead.", listed(&unreachable)));
+    }
+    lines.push("First take the old cluster's machines out of the load balancer.\nThe plan:".to_owned());
+    lines.extend(plan(comparison, members).iter().map(|step| format!("  - {step}")));
+    out.tell(&wrap(&lines.join("\n")));
+    for warning in warnings {
+        note(&wrap(&format!("warning: {warning}")));
+    }
+}
+
+fn plan(comparison: &Comparison, members: &Members) -> Vec<String> {
+    let own = &members.own_name;
+    let mut steps = vec![
+        match comparison.origin() {
+            Origin::Member => format!("stop {own}, and give it a new identity. Its old data directory is kept"),
+            Origin::Backup => {
+                format!("set any old member here aside, and restore {} as {own}", comparison.place.name())
+            }
+        },
+        format!("start {own}, a relay and the gateway"),
+    ];
+    for Placement { name, address } in &members.others {
+        steps.push(format!("add {name} on {}, and write {name}.bundle", address.host));
+    }
+    steps.push("save the new keys file, and take a backup".to_owned());
+    steps
+}
+
+fn block(height: u64, time_ms: Option<u64>) -> String {
+    match time_ms {
+        Some(time_ms) => format!("block {height}, made at {}", when::local(time_ms)),
+        None => format!("block {height}"),
+    }
+}
+
+pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
+    let mut sources = Vec::new();
+    for source in all_sources(comparison) {
+        let mut row = json!({
+            "state": state(&source, comparison).replace(' ', "_"),
+            "cluster_id": source.cluster_id.map(hex::encode),
+            "height": source.end.map(|end| end.height),
+            "time_ms": source.end.and_then(|end| end.time_ms),
+        });
+        match &source.place {
+            Place::Own(name) | Place::Peer(name) => row["member"] = name.as_str().into(),
+            Place::Backup { path, .. } => row["backup"] = path.to_string_lossy().into(),
+        }
+        sources.push(row);
+    }
+    let object = json!({
+        "dry_run": true, "id": members.own_name, "previous_cluster_id": hex::encode(comparison.cluster_id),
+        "height": comparison.end.height, "time_ms": comparison.end.time_ms, "sources": sources,
+        "plan": plan(comparison, members), "warnings": warnings,
+    });
+    out.result(object, || "dry run: nothing was changed".to_owned());
+}
+
+/// The dry run of a recovery that is past its change of identity.
+pub fn print_unfinished(out: Out, journal: &Journal) {
+    let step = format!("finish the interrupted recovery, which keeps its new identity: {}", journal.command);
+    let object = json!({
+        "dry_run": true, "previous_cluster_id": journal.previous_cluster, "height": journal.height,
+        "time_ms": journal.time_ms, "plan": [step],
+    });
+    out.result(object, || format!("The plan: {step}\ndry run: nothing was changed"));
+}
+
+pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<String> {
+    let Recovered { journal, bundles, has_gateway, unnamed, .. } = recovered;
+    let mut next = Vec::new();
+    for (index, (path, bundle)) in bundles.iter().enumerate() {
+        let file = short_path(path);
+        let Bundle { node: name, address, .. } = bundle;
+        let mut install = format!("bankctl cluster install {name}.bundle --rebuild");
+        if bundle.shares_machine() {
+            install = format!("bankctl cluster install {file} --rebuild");
+            next.push(format!("run as root on this machine:\n{install}"));
+        } else {
+            let port = if bundle.runs_relay() { format!(", open port {}", address.port) } else { String::new() };
+            next.push(format!("move {file} to {}{port}, and run there as root:\n{install}", address.host));
+        }
+        // It is long, and the same for every member.
+        if index == 0 {
+            next.extend(copy::advice(node, bundle, &install).await);
+        }
+    }
+    for name in unnamed {
+        next.push(format!("{name} was added earlier. If you no longer want it:\nbankctl member remove {name}"));
+    }
+    if bundles.is_empty() && recovered.status.members.len() == 1 {
+        next.push("add voters, because any failure now stops payments:\nbankctl cluster add NAME=ADDRESS".to_owned());
+    }
+    if !has_gateway {
+        next.push("the gateway here is off. To start it:\nsystemctl enable --now raftbank-httpd".to_owned());
+    } else if journal.bundle.is_some() && journal.is_blank_machine() {
+        next.push("put back your httpd.toml and certificates, and restart raftbank-httpd".to_owned());
+    }
+    let keys = short_path(&recovered.keys);
+    next.extend([
+        format!(
+            "put the new cluster id into the load balancer's health check and the clients' `cluster` option, and \
+             restart the clients:\n{}",
+            recovered.cluster()
+        ),
+        "on each old machine that you do not reuse, run:\nsystemctl disable --now raftbankd raftbank-relayd raftbank-httpd"
+            .to_owned(),
+        format!(
+            "tell the owners of your applications that everything after block {} is lost, also token revocations and \
+             freezes",
+            journal.height
+        ),
+        format!(
+            "once all members vote, update the keys file, and send it to everyone who verifies receipts or runs a \
+             witness:\nbankctl keys --since {keys} --out {keys}"
+        ),
+        "copy the new backup off-site. Keep the old backups and the old keys file".to_owned(),
+    ]);
+    next
+}
+
+/// A file's name if it is in the current directory, or else its whole path.
+fn short_path(path: &Path) -> String {
+    let relative = std::env::current_dir().ok().and_then(|here| path.strip_prefix(here).ok());
+    relative.map_or_else(|| shell_path(path), |name| name.display().to_string())
+}
+
+/// Breaks sentences between words, so that no terminal splits a number. An indented command stays on one line.
+fn wrap(text: &str) -> String {
+    let mut lines = Vec::new();
+    for line in text.lines() {
+        let indent = if line.starts_with("  - ") { 4 } else { 0 };
+        let is_command = line.starts_with("      ");
+        lines.push(if is_command { line.to_owned() } else { fit::wrap(line, LINE_WIDTH, indent) });
+    }
+    lines.join("\n")
+}
+
+pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
+    let Recovered { status, journal, keys, bundles, .. } = recovered;
+    let cluster = recovered.cluster();
+    let member = |(path, bundle): &(PathBuf, Bundle)| {
+        let path = path.to_string_lossy();
+        json!({ "id": bundle.node, "address": bundle.address, "bundle": path, "expires": bundle.expires() })
+    };
+    let mut object = json!({
+        "dry_run": false, "id": status.node, "cluster_id": cluster, "previous_cluster_id": journal.previous_cluster,
+        "height": journal.height, "time_ms": journal.time_ms, "keys": keys.to_string_lossy(),
+        "old_data": journal.old_data.as_deref().map(|dir| dir.to_string_lossy()),
+        "members": bundles.iter().map(member).collect::<Value>(), "next": next,
+    });
+    if let Some(report) = &journal.restore_report {
+        object["restore"] = report.clone();
+    }
+    out.result(object, || {
+        let mut lines = vec![
+            format!("\n{} leads a new cluster, and takes payments.", status.node),
+            format!("cluster    {cluster}"),
+            format!("kept       up to {}", block(journal.height, journal.time_ms)),
+            format!("keys file  {}", keys.display()),
+        ];
+        lines.extend(journal.old_data.iter().map(|dir| format!("old data   {}", dir.display())));
+        format!("{}\n{}", lines.join("\n"), wrap(&crate::commands::cluster::deployment::next_steps(next)))
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap;
+
+    #[test]
+    fn sentences_are_wrapped_and_commands_are_not() {
+        let words = "block 16 ".repeat(10);
+        let long_word = "x".repeat(90);
+        let text = format!("  - {words}end\n      {words}\n  - {long_word}");
+        let expected = format!("  - {}\n    block 16 block 16 end\n      {words}\n  - {long_word}", words[..71].trim());
+        assert_eq!(wrap(&text), expected);
+    }
+}

@@ -1,0 +1,58 @@
+//! The scrub. A start does not read sealed files, so only a recent scrub shows that they are intact.
+
+use raftbank_api::{Finding, StorageReply, UNSUPPORTED};
+
+use super::view::HostView;
+use crate::output::describe::bytes;
+
+const CHECK: &str = "data.scrub";
+/// Added to two intervals, so that a short interval does not make every running scrub overdue.
+const GRACE_MS: u64 = 3_600_000;
+
+/// Checks the last scrub of a responding node. A 0.2.0 node has none: it reads everything at each start.
+pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
+    let uptime_ms = view.diagnosed()?.uptime_ms;
+    let storage = match view.storage.as_ref()? {
+        Ok(storage) => storage,
+        Err(error) if error.code == UNSUPPORTED => return None,
+        Err(error) => return Some(Finding::note(CHECK, format!("cannot query the last scrub: {}", error.message))),
+    };
+    let age_ms = storage.last_scrub.map_or(uptime_ms, |last| now_ms.saturating_sub(last.finished_ms));
+    let message = describe(storage, now_ms);
+    Some(if age_ms > storage.scrub_interval_ms.saturating_mul(2).saturating_add(GRACE_MS) {
+        let remedy = "let the node run until the scrub finishes; if it is too slow, raise storage.scrub_mib_per_s";
+        Finding::warning(CHECK, format!("the scrub is overdue: {message}"), remedy)
+    } else if storage.last_scrub.is_some_and(|last| last.corrupt_snapshots > 0) {
+        let remedy = "no data was lost, but the disk may be failing; check it with `journalctl -k` and `smartctl`";
+        Finding::warning(CHECK, format!("scrub {message}"), remedy)
+    } else if storage.last_scrub.is_some() {
+        Finding::ok(CHECK, format!("scrub {message}"))
+    } else {
+        Finding::note(CHECK, format!("scrub {message}"))
+    })
+}
+
+/// As in `finished 3 h ago, 2.1 GiB read`. Damaged ranges have findings of their own.
+pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
+    let last = storage.last_scrub.map_or_else(
+        || "not finished yet".to_owned(),
+        |last| {
+            let age = age(last.finished_ms, now_ms);
+            let snapshots = if last.corrupt_snapshots > 0 { format!(", {}", last.verdict()) } else { String::new() };
+            format!("finished {age} ago, {} read{snapshots}", bytes(last.bytes))
+        },
+    );
+    match storage.scrubbing_bytes {
+        Some(read) => format!("{last}; running now, {} read so far", bytes(read)),
+        None => last,
+    }
+}
+
+/// The time since a moment, as in `3 h`.
+pub fn age(then_ms: u64, now_ms: u64) -> String {
+    match now_ms.saturating_sub(then_ms) / 1_000 {
+        seconds @ 0..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3_600),
+    }
+}

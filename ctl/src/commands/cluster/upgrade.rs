@@ -1,0 +1,151 @@
+//! `upgrade`: the state of a rolling upgrade, and finalizing it.
+
+use clap::{Args, Subcommand};
+use raftbank_api::{MemberPart, MemberVersion, RelayVersion, UpgradeReply};
+use raftbank_ledger::LEVEL_BLINDED;
+use serde_json::{Value, json};
+
+use super::doctor::blinding::Blinded;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::membership::require_signed;
+use crate::output::table;
+use crate::submit::random_id;
+
+/// `upgrade`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+Upgrade relays, nodes, gateways and bankctl one at a time, then finalize. Until you finalize, new features are refused \
+and any node can be rolled back.
+
+Examples:
+  bankctl upgrade
+  bankctl upgrade finalize")]
+pub struct UpgradeArgs {
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum Action {
+    /// Raise the feature level; this cannot be undone
+    ///
+    /// Succeeds only if every member, including learners, is reachable and supports the new level, and the last
+    /// change of the voters is signed. Run it as root or as the node's user. It is safe to run again.
+    Finalize {
+        /// Finalize even if old gateways or clients are connected. Programs of version 0.4.0 keep working, but cannot
+        /// take backups or handle movement receipts. Older ones fail on new blocks.
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure> {
+    let read = context.node.upgrade();
+    let (ref context, mut status) =
+        if args.action.is_none() { context.look_up(read).await? } else { (context.clone(), read.await?) };
+    let Some(Action::Finalize { force }) = args.action else {
+        let (mut object, mut text) = (status_json(&status), status_text(&status));
+        if status.level >= LEVEL_BLINDED
+            && let Blinded::Percent(percent) = Blinded::ask(&context.node).await?
+        {
+            object["blinded_percent"] = json!(percent);
+            text += &format!("\n{percent}% of the state is blinded; the leader blinds the rest by itself");
+        }
+        context.out.result(object, || text);
+        return Ok(());
+    };
+    let target = newest(&status);
+    let height = match target > status.level {
+        true => {
+            // The leader waits only briefly, and up to 0.5.0 not at all.
+            require_signed(&context.node).await?;
+            context.node.finalize(&random_id(), target, force).await?
+        }
+        false => None,
+    };
+    (status.level, status.supported) = (target, target);
+    let mut object = status_json(&status);
+    object["changed"] = json!(height.is_some());
+    context.out.result(object, || match height {
+        Some(height) => format!("finalized at height {height}: the feature level is {target}"),
+        None => format!("the feature level is already {target}"),
+    });
+    Ok(())
+}
+
+/// The level that the upgrade is heading for: the highest that any member supports.
+fn newest(status: &UpgradeReply) -> u32 {
+    status.members.iter().filter_map(|member| member.supported).fold(status.level, u32::max)
+}
+
+fn role(member: &MemberVersion) -> &'static str {
+    match member.part {
+        MemberPart::Voter => "voter",
+        MemberPart::Joining => "joining",
+        MemberPart::Learner => "learner",
+    }
+}
+
+fn old_clients(member: &MemberVersion) -> Vec<&str> {
+    member.old_clients.iter().map(|client| client.name.as_str()).collect()
+}
+
+fn status_json(status: &UpgradeReply) -> Value {
+    let member = |member: &MemberVersion| {
+        json!({
+            "id": member.id, "role": role(member), "reachable": member.reachable, "software": member.software,
+            "supported": member.supported, "old_clients": old_clients(member),
+        })
+    };
+    let relay = |relay: &RelayVersion| json!({ "address": relay.address, "connected": relay.connected, "software": relay.software });
+    json!({
+        "level": status.level,
+        "supported": status.supported,
+        "members": status.members.iter().map(member).collect::<Value>(),
+        "relays": status.relays.iter().map(relay).collect::<Value>(),
+    })
+}
+
+fn status_text(status: &UpgradeReply) -> String {
+    let row = |member: &MemberVersion| {
+        [
+            member.id.clone(),
+            role(member).to_owned(),
+            member.software.clone().unwrap_or_else(|| "?".to_owned()),
+            member.supported.map_or_else(|| "?".to_owned(), |level| format!("level {level}")),
+            if member.reachable { "yes" } else { "no" }.to_owned(),
+        ]
+    };
+    let members = table(["MEMBER", "ROLE", "VERSION", "SUPPORTS", "REACHABLE"], status.members.iter().map(row));
+    let mut lines = vec![format!("feature level {}", status.level), members.trim_end().to_owned()];
+    for RelayVersion { address, connected, software } in &status.relays {
+        let unknown = if *connected { "raftbank-relayd/0.2.0" } else { "not connected" };
+        lines.push(format!("relay {address}: {}", software.as_deref().unwrap_or(unknown)));
+    }
+    for member in &status.members {
+        lines.extend(old_clients(member).iter().map(|name| format!("old client at {}: {name}", member.id)));
+    }
+    lines.push(next_step(status));
+    lines.join("\n")
+}
+
+fn next_step(status: &UpgradeReply) -> String {
+    let target = newest(status);
+    let names = |is_selected: &dyn Fn(&&MemberVersion) -> bool| {
+        status.members.iter().filter(is_selected).map(|member| member.id.as_str()).collect::<Vec<_>>().join(", ")
+    };
+    let old = names(&|member| member.supported.is_some_and(|level| level < target));
+    let unreachable = names(&|member| !member.reachable);
+    if !old.is_empty() {
+        format!("next: upgrade {old}")
+    } else if target == status.level {
+        "nothing to finalize".to_owned()
+    } else if !unreachable.is_empty() {
+        format!("next: start or remove {unreachable}; every member must be reachable to finalize level {target}")
+    } else if status.members.iter().any(|member| !member.old_clients.is_empty()) {
+        "next: upgrade the old clients, then: bankctl upgrade finalize".to_owned()
+    } else {
+        format!("next: bankctl upgrade finalize (raises the level to {target}; no rollback after that)")
+    }
+}

@@ -1,0 +1,398 @@
+//! The facts that a receipt or balance proof proves, worded for a customer. `verifier/verify.py` and the web UI print
+//! the same rows.
+
+mod account;
+
+use raftbank_api::codes;
+use raftbank_client::text::visible;
+use raftbank_client::when;
+use raftbank_ledger::{
+    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, LocalDate, MemberChange, Metadata, Money,
+    MovementRecord, Operation, Original, Outcome, Step, movements,
+};
+
+pub use self::account::of_account;
+use super::flows;
+use crate::output::describe;
+
+/// A label and its text. Neither has a line break or a control character.
+pub type Fact = (String, String);
+
+/// The state of a committed request with a forced step.
+pub const FORCED: &str = "committed: FORCED, regardless of funds and freezes";
+/// What a request is that reserves money and moves none.
+pub const ONLY_HELD: &str = "a hold, not yet a payment";
+const LATER_REFUNDS: &str = "whether it was refunded later";
+const LATER_CHANGES: &str = "whether a hold was later adjusted, captured, voided or expired";
+
+fn fact(label: &str, text: impl Into<String>) -> Fact {
+    (label.to_owned(), text.into())
+}
+
+/// The facts of a request with these proven movements, in a block of this time. The state comes first.
+pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<Fact> {
+    let request = &entry.request;
+    let (operation, is_committed) = (&request.operation, entry.outcome == Outcome::Committed);
+    let mut rows = match is_committed {
+        true => Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) },
+        false => Rows { facts: Vec::new(), prefix: "not executed: ", executed_ms: None },
+    };
+    rows.push("state", state(entry.outcome, proven));
+    if let Some(failure) = request.transaction().and_then(|transaction| transaction.failure.as_ref()) {
+        let account = failure.account.as_ref().map(|account| format!(", account {account}")).unwrap_or_default();
+        rows.push("refused at", format!("step {}{account}", failure.step));
+    }
+    let kinds: Vec<&str> = match request.transaction() {
+        Some(transaction) => transaction.steps.iter().map(Step::op).collect(),
+        None => vec![request.verb()],
+    };
+    let has = |some: &[&str]| some.iter().any(|kind| kinds.contains(kind));
+    let pays = has(&["transfer", "credit", "debit", "linked", "post", "draw"]);
+    if pays || has(&["reverse"]) {
+        rows.push("value date", value_date(request.date, time_ms));
+    }
+    rows.operation(operation, &request.metadata);
+    if let (Operation::Post { .. }, [MovementRecord { leg, .. }]) = (operation, proven) {
+        rows.push("captured", movement(leg.amount, &leg.from, &leg.to));
+    }
+    rows.facts.extend(request.limit.as_deref().map(of_limit));
+    let originals: Vec<&Original> = match operation {
+        Operation::Reverse { original, .. } => vec![original],
+        Operation::Transaction(transaction) => transaction.originals.iter().collect(),
+        _ => Vec::new(),
+    };
+    rows.facts.extend(originals.iter().flat_map(|original| of_original(original)));
+    rows.push("request id", request.id.as_str());
+    rows.push("author", request.by.as_ref().map_or("not recorded", |author| author.as_str()));
+    rows.push("recorded", readable_time(time_ms));
+
+    let is_partial = |step: &Step| matches!(step, Step::PartialPost { .. });
+    let leaves_hold = has(&["pending", "hold", "adjust"])
+        || request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_partial));
+    let not_shown = [
+        hold_not_shown(operation).filter(|_| proven.is_empty()),
+        (is_committed && pays).then(|| LATER_REFUNDS.to_owned()),
+        (is_committed && leaves_hold).then(|| LATER_CHANGES.to_owned()),
+        has(&["attest"]).then(|| "accounts under other names, and whether reserves back these balances".to_owned()),
+        has(&["attest"]).then(|| "totals by value date: a payment counts from when it is recorded".to_owned()),
+        (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
+    ];
+    rows.facts.extend(not_shown.into_iter().flatten().map(|text| fact("not shown", text)));
+    rows.facts
+}
+
+/// The facts of an account after a block of this time.
+pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64) -> Vec<Fact> {
+    let word = state.map_or("no such account", |state| if state.is_closed() { "closed" } else { "open" });
+    let mut facts = vec![fact("state", word), fact("account", account.as_str())];
+    facts.extend(state.map(|state| fact("balance", state.asset.tell(state.balance))));
+    let open = state.filter(|state| !state.is_closed());
+    facts.extend(open.map(|state| fact("overdraft", state.asset.show_overdraft(state.overdraft()))));
+    facts.push(fact("as of", readable_time(time_ms)));
+    facts.extend(open.map(|_| fact("not shown", "holds and freezes, which reduce what can be spent")));
+    facts.extend(
+        open.map(|_| fact("not shown", "the balance by value date: a payment counts from when it is recorded")),
+    );
+    facts
+}
+
+/// `committed`, or `refused: ` and the reason.
+fn state(outcome: Outcome, proven: &[MovementRecord]) -> String {
+    if outcome != Outcome::Committed {
+        format!("refused: {}", reason(outcome))
+    } else if proven.iter().any(|each| each.is_forced) {
+        FORCED.to_owned()
+    } else if proven.iter().any(|each| each.kind.moves_money()) || flows::still_held(proven).is_empty() {
+        "committed".to_owned()
+    } else {
+        format!("committed: {ONLY_HELD}")
+    }
+}
+
+/// A refusal in plain English.
+pub fn reason(outcome: Outcome) -> String {
+    let reason = match outcome.code() {
+        codes::UNKNOWN_PENDING => "unknown hold",
+        codes::ALREADY_POSTED => "the hold was already captured",
+        codes::ALREADY_VOIDED => "the hold was already voided",
+        codes::PENDING_EXPIRED => "the hold had expired",
+        codes::EXCEEDS_PENDING => "more than the amount held",
+        codes::NOT_EMPTY => "the account is not empty",
+        codes::UNKNOWN_REQUEST => "unknown payment",
+        codes::EXCEEDS_ORIGINAL => "more than is left to refund",
+        codes::SAME_AUTHOR => "a second person must approve",
+        codes::DATE_AHEAD => "the value date is too far ahead",
+        codes::FOUR_EYES_HOLD => "a hold that needs approval cannot be raised or extended",
+        codes::EXCEEDS_LIMIT => "more than the request's limit",
+        code => code,
+    };
+    reason.replace('_', " ")
+}
+
+/// Whether this was the current date somewhere at that time. A receipt does not prove the ledger's time zone.
+pub fn is_local_date(date: Day, time_ms: u64) -> bool {
+    LocalDate::of(Some(date), time_ms).get().is_some()
+}
+
+fn value_date(date: Option<Day>, time_ms: u64) -> String {
+    let day = Day::of(time_ms);
+    match date {
+        Some(date) if date != day && is_local_date(date, time_ms) => {
+            let side = if date > day { "east" } else { "west" };
+            format!("{date}, the day it was recorded (in a time zone {side} of UTC)")
+        }
+        Some(date) if date > day => format!("{date}, LATER than the day it was recorded ({day} UTC)"),
+        Some(date) if date < day => format!("{date}, EARLIER than the day it was recorded ({day} UTC)"),
+        _ => format!("{day}, the day it was recorded (UTC)"),
+    }
+}
+
+/// A single capture or void names only its hold. In a transaction, the effects say the rest.
+fn hold_not_shown(operation: &Operation) -> Option<String> {
+    let (what, hold) = match operation {
+        Operation::Post { pending, amount: Some(_), .. } => ("the accounts", pending),
+        Operation::Post { pending, .. } | Operation::Void { pending } => ("the amount and the accounts", pending),
+        _ => return None,
+    };
+    Some(format!("{what}: see the receipts that created and changed hold {hold}"))
+}
+
+fn of_limit(limit: &AmountLimit) -> Fact {
+    let amounts = Vec::from_iter(limit.amounts().iter().map(Money::to_string));
+    let most = if amounts.is_empty() { "nothing".to_owned() } else { format!("at most {}", amounts.join(" and ")) };
+    fact("limit", format!("{most} may move where no amount is stated"))
+}
+
+fn of_original(Original { id, date, metadata, operation }: &Original) -> Vec<Fact> {
+    let facts = Vec::from_iter(date.map(|date| fact("value date", date.to_string())));
+    let mut rows = Rows { facts, prefix: "", executed_ms: None };
+    rows.operation(operation, metadata);
+    rows.facts.into_iter().map(|(label, text)| fact("original", format!("{id}, {label}: {text}"))).collect()
+}
+
+struct Rows {
+    facts: Vec<Fact>,
+    /// Precedes each action.
+    prefix: &'static str,
+    /// When the actions were executed, if the receipt proves that.
+    executed_ms: Option<u64>,
+}
+
+impl Rows {
+    fn push(&mut self, label: &str, text: impl Into<String>) {
+        self.facts.push(fact(label, text));
+    }
+
+    /// A request or an original, with its legs, steps and metadata.
+    fn operation(&mut self, operation: &Operation, metadata: &Metadata) {
+        self.action("action", &action(operation));
+        self.terms(operation);
+        match operation {
+            Operation::Linked { legs } => {
+                for (number, Leg { from, to, amount, memo }) in legs.iter().enumerate() {
+                    self.action(&format!("leg {number}"), &format!("transfer {}", movement(*amount, from, to)));
+                    self.memo(memo);
+                }
+            }
+            Operation::Reverse { original, .. } => {
+                let Original { operation: payment, .. }: &Original = original;
+                let legs = if let Operation::Linked { legs } = payment { &legs[..] } else { &[] };
+                for (number, Leg { from, to, amount, .. }) in legs.iter().enumerate().rev() {
+                    self.action(&format!("leg {number}"), &format!("refund {}", movement(*amount, to, from)));
+                }
+            }
+            Operation::Transaction(transaction) => {
+                for (number, step) in transaction.steps.iter().enumerate() {
+                    self.step(&format!("step {number}"), step, transaction.effects_of(number));
+                }
+            }
+            Operation::Attest(attestation) => {
+                let (as_of, totals) = (attestation.as_of, attestation.totals.rows());
+                self.push("as of", format!("block {as_of}; a balance proof at that height shows what was counted"));
+                self.facts.extend(totals.iter().map(|total| fact("total", describe::total(total))));
+                self.facts.extend(totals.is_empty().then(|| fact("total", "no such accounts")));
+            }
+            _ => {}
+        }
+        for (key, value) in metadata.iter() {
+            self.push("metadata", format!("{} = {}", quoted(key), quoted(value)));
+        }
+    }
+
+    fn step(&mut self, label: &str, step: &Step, effects: &[Effect]) {
+        self.action(label, &format!("{}{}", if step.is_forced() { "FORCED " } else { "" }, step_action(step)));
+        match (step.operation(), step) {
+            (Some(operation), _) => self.terms(&operation),
+            (None, Step::Adjust { timeout_ms: Some(timeout_ms), .. }) => self.expiry(*timeout_ms),
+            (None, _) => self.memo(step.memo()),
+        }
+        self.facts.extend(effects.iter().map(|effect| of_effect(step, effect)));
+        if matches!(step, Step::Draw { .. }) && effects.is_empty() && self.executed_ms.is_some() {
+            self.push("drawn", "nothing");
+        }
+    }
+
+    fn expiry(&mut self, timeout_ms: u64) {
+        match self.executed_ms {
+            Some(time_ms) => self.push("expires", readable_time(time_ms.saturating_add(timeout_ms))),
+            None => self.push("timeout", format!("{timeout_ms} ms")),
+        }
+    }
+
+    fn action(&mut self, label: &str, text: &str) {
+        self.push(label, format!("{}{text}", self.prefix));
+    }
+
+    /// The fields that [`action`] leaves out.
+    fn terms(&mut self, operation: &Operation) {
+        if let Operation::Pending { timeout_ms, four_eyes, .. } = operation {
+            self.expiry(*timeout_ms);
+            if *four_eyes {
+                self.push("approval", "a second person must capture the hold");
+            }
+        }
+        if let Operation::Transfer { memo, .. }
+        | Operation::Credit { memo, .. }
+        | Operation::Debit { memo, .. }
+        | Operation::Pending { memo, .. }
+        | Operation::Post { memo, .. }
+        | Operation::Reverse { memo, .. } = operation
+        {
+            self.memo(memo);
+        }
+    }
+
+    fn memo(&mut self, memo: &str) {
+        if !memo.is_empty() {
+            self.push("memo", quoted(memo));
+        }
+    }
+}
+
+fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fact {
+    let text = movement(*amount, from, to);
+    match step {
+        Step::Refund { request, .. } => fact("refunded", format!("{text} (part {part} of {request})")),
+        Step::Void { .. } => fact("released", release(*amount, from, to)),
+        Step::Draw { .. } => fact("drawn", text),
+        Step::Adjust { .. } => fact("now held", text),
+        Step::PartialPost { .. } if *part == 0 => fact("captured", format!("{text} (the hold stays open)")),
+        Step::PartialPost { .. } => fact("captured", format!("{text} (nothing is left: the hold has ended)")),
+        _ => fact("captured", text),
+    }
+}
+
+fn step_action(step: &Step) -> String {
+    match step {
+        Step::ForcedTransfer(Leg { from, to, amount, .. }) => format!("transfer {}", movement(*amount, from, to)),
+        Step::Hold { id, leg, .. } => format!("hold {} as {id}", movement(leg.amount, &leg.from, &leg.to)),
+        Step::PartialPost { hold, amount, .. } => {
+            format!("capture {amount} of hold {hold} as a partial capture, keeping the rest held")
+        }
+        Step::Adjust { hold, amount: Some(amount), .. } => format!("adjust hold {hold} to {amount}"),
+        Step::Adjust { hold, amount: None, .. } => format!("adjust the expiry of hold {hold}"),
+        Step::Refund { request, step, amount, .. } => {
+            let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
+            let step = step.map(|step| format!("step {step} of ")).unwrap_or_default();
+            format!("refund {amount} of {step}{request}")
+        }
+        Step::Draw { from, to, amount, .. } => {
+            let what = amount.map_or("sweep all that is available".to_owned(), |amount| format!("draw {amount}"));
+            format!("{what} to {to} from {}", Vec::from_iter(from.iter().map(Account::as_str)).join(", then "))
+        }
+        Step::Transfer(_) | Step::Post { .. } | Step::Void { .. } | Step::Open { .. } => {
+            step.operation().as_ref().map(action).unwrap_or_default()
+        }
+    }
+}
+
+fn action(operation: &Operation) -> String {
+    let moved = || {
+        let mut text = String::new();
+        movements(operation, None, |each| text = movement(each.amount, each.from, each.to));
+        text
+    };
+    let named = |account: &Account, asset: &Asset| match asset.is_none() {
+        true => format!("account {account}"),
+        false => format!("account {account} in {asset}"),
+    };
+    match operation {
+        Operation::Open { account, asset, overdraft } => {
+            format!("open {} with overdraft limit {}", named(account, asset), asset.show_overdraft(*overdraft))
+        }
+        Operation::Overdraft { account, asset, overdraft } => {
+            format!("set the overdraft limit of {} to {}", named(account, asset), asset.show_overdraft(*overdraft))
+        }
+        Operation::Transfer { .. } => format!("transfer {}", moved()),
+        Operation::Credit { .. } => format!("deposit {}", moved()),
+        Operation::Debit { .. } => format!("withdraw {}", moved()),
+        Operation::Linked { .. } => "make these transfers, all or none".to_owned(),
+        Operation::Transaction(_) => "run these steps, all or none".to_owned(),
+        Operation::Pending { from, to, amount, .. } => format!("hold {}", movement(*amount, from, to)),
+        Operation::Post { pending, amount: Some(amount), .. } => format!("capture {amount} of hold {pending}"),
+        Operation::Post { pending, amount: None, .. } => format!("capture all of hold {pending}"),
+        Operation::Void { pending } => format!("void hold {pending}"),
+        Operation::Reverse { original, amount: Some(_), .. } => format!("refund {} for {}", moved(), original.id),
+        Operation::Reverse { original, amount: None, .. } => format!("refund all of {}", original.id),
+        Operation::Close { account } => format!("close account {account}"),
+        Operation::Freeze { account } => format!("freeze account {account}"),
+        Operation::Unfreeze { account } => format!("unfreeze account {account}"),
+        Operation::Annotate { account } => {
+            format!("change the metadata of account {account}; an empty value removes its key")
+        }
+        Operation::ClosePeriod { through } => format!("close the books through {through}"),
+        Operation::ReopenPeriod { from } => format!("reopen the books from {from}"),
+        Operation::Attest(attestation) => match attestation.prefix.as_str() {
+            "" => "sum the balances of all accounts".to_owned(),
+            prefix => format!("sum the balances of all accounts whose names start with \"{prefix}\""),
+        },
+        Operation::Asset(asset) => format!("add asset {asset} with {} decimals", asset.decimals()),
+        Operation::Put { key, value } => format!("set key {} to {}", quoted_bytes(key), quoted_bytes(value)),
+        Operation::Member(change) => member_action(change),
+    }
+}
+
+fn member_action(change: &MemberChange) -> String {
+    match change {
+        MemberChange::Add { name, key, votes } => {
+            format!("add member {name} as a {} with key {key}", if *votes { "voter" } else { "learner" })
+        }
+        MemberChange::Promote { number } => format!("make member number {number} a voter"),
+        MemberChange::Remove { name } => format!("remove member {name}"),
+        MemberChange::Rekey { name, key } => format!("change the key of member {name} to {key}"),
+        MemberChange::Signed { note } => format!("record the checkpoint of the last voter change: {}", quoted(note)),
+        MemberChange::Refound { number, identity } => {
+            format!("force a new cluster of member number {number} alone, with identity {identity}")
+        }
+    }
+}
+
+fn movement(amount: Money, from: &Account, to: &Account) -> String {
+    format!("{amount} from {from} to {to}")
+}
+
+fn release(amount: Money, from: &Account, to: &Account) -> String {
+    format!("{amount} that {from} had on hold for {to}")
+}
+
+fn readable_time(time_ms: u64) -> String {
+    when::utc(time_ms).replace('T', " ").replace('Z', " UTC")
+}
+
+/// Quotes a user's text, so that it can neither close the quotes, nor start a line, nor control a terminal.
+fn quoted(text: &str) -> String {
+    let mut out = String::new();
+    for c in text.chars() {
+        match c {
+            '"' | '\\' => out.extend(['\\', c]),
+            // `visible` would turn these into spaces.
+            '\t' | '\n' | '\r' => out.extend(c.escape_unicode()),
+            _ => out.push(c),
+        }
+    }
+    format!("\"{}\"", visible(&out))
+}
+
+fn quoted_bytes(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).map_or_else(|_| format!("hex {}", hex::encode(bytes)), quoted)
+}
