@@ -107,7 +107,7 @@ impl Routes {
 async fn not_found(State(app): State<Arc<App>>, request: Request) -> Response {
     let (parts, _) = request.into_parts();
     let accept = parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let is_browser = accept.contains("text/html") || ui::session::secret(&parts.headers).is_some();
+    let is_browser = accept.contains("text/html") || ui::shared::session::secret(&parts.headers).is_some();
     if is_browser && !parts.uri.path().starts_with("/v1/") {
         return ui::not_found(&app, parts).await;
     }
@@ -139,7 +139,7 @@ fn secret_of(request: &Request) -> Option<String> {
         return None;
     }
     let is_api = path.starts_with("/v1/") || path == "/metrics";
-    let secret = if is_api { bearer_secret(request.headers()) } else { ui::session::secret(request.headers()) };
+    let secret = if is_api { bearer_secret(request.headers()) } else { ui::shared::session::secret(request.headers()) };
     secret.map(str::to_owned)
 }
 

@@ -225,8 +225,9 @@ fn api_calls(description: &Value, id: &str, account: &str) -> Vec<(String, Optio
 /// The paths that the web UI's source passes to its router. An axum router cannot list them.
 fn ui_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
-    for file in Path::new(env!("CARGO_MANIFEST_DIR")).join("../gateway/src/ui").read_dir().unwrap() {
-        let source = std::fs::read_to_string(file.unwrap().path()).unwrap_or_default();
+    let ui = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gateway/src/ui");
+    for file in raftbank_tests::mutants::copy::sources(&ui).unwrap() {
+        let source = std::fs::read_to_string(ui.join(file)).unwrap();
         paths.extend(source.split(".route(").skip(1).filter_map(|rest| Some(rest.split('"').nth(1)?.to_owned())));
     }
     paths.retain(|path| !path.starts_with("/assets/"));

@@ -120,7 +120,7 @@ fn reference_row(declaration: &str, sample: &str) -> String {
 fn the_reference_lists_exactly_the_exported_metrics() {
     let text = all_metrics();
     // A metric that the fixtures do not trigger would escape the comparison.
-    let (source, _) = include_str!("../cluster.rs").split_once("#[cfg(test)]").unwrap();
+    let (source, _) = include_str!("mod.rs").split_once("#[cfg(test)]").unwrap();
     for name in source.split('"').filter(|word| word.starts_with("node_") || word.starts_with("relay_")) {
         assert!(text.contains(&format!("# TYPE raftbank_{name} ")), "extend the fixtures to produce {name}");
     }

@@ -1,0 +1,315 @@
+//! An account's statement over a range of value dates: a page of its postings, and all of them as CSV.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Response;
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::api::When;
+use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, Refusal, RequestId};
+use raftbank_client::{AccountSummary, ApiError, Calendar, Culprit, Posting, Span, StatementHeader, account as name};
+use raftbank_frontend::payment::State;
+use serde::Deserialize;
+
+use crate::api::statement;
+use crate::app::App;
+use crate::problem::Problem;
+use crate::ui::shared::amounts::{balance, change, grouped, number};
+use crate::ui::shared::balance_chart;
+use crate::ui::shared::document::download;
+use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::layout::{account, account_between, badge, count, forced, hidden, note, url};
+use crate::ui::shared::month::{Month, date_field, day_at, ordinal};
+use crate::ui::shared::payment_summary::tone;
+use crate::ui::shared::session::Visitor;
+
+/// The page size.
+const ROWS_MAX: u64 = 50;
+
+/// Selects a statement and a page of it.
+#[derive(Deserialize)]
+pub struct StatementParams {
+    pub name: String,
+    /// Short for its first and last day.
+    #[serde(default)]
+    month: String,
+    #[serde(default)]
+    from: String,
+    #[serde(default)]
+    to: String,
+    /// The page ends with this posting. They count from the oldest, so that new ones do not shift the pages.
+    until: Option<u64>,
+}
+
+/// The days of a statement. Without a first one, it starts with the account.
+#[derive(Clone, Copy)]
+struct Range {
+    first: Option<Day>,
+    last: Day,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/statement.csv", get(csv))
+}
+
+impl Range {
+    fn of(StatementParams { month, from, to, .. }: &StatementParams, today: Day) -> Result<Self, Problem> {
+        let wrong = |why: String| Problem::usage("bad_range", why);
+        let month = match (month.as_str(), date_field(from)?, date_field(to)?) {
+            ("", None, None) => Month::of(today),
+            ("", Some(first), Some(last)) if first > last => {
+                return Err(wrong(format!("the range starts on {first}, after its end on {last}")));
+            }
+            ("", first, last) => {
+                return Ok(Self { first, last: last.unwrap_or(first.map_or(today, |first| first.max(today))) });
+            }
+            _ => Month::parse(month).ok_or_else(|| wrong(format!("invalid month {month:?}; expected YYYY-MM")))?,
+        };
+        let (first, last) = month.days();
+        Ok(Self { first: Some(first), last })
+    }
+
+    fn span(self) -> Span {
+        Span { from: self.first.map(|first| When::Day(first.number())), to: Some(When::Day(self.last.number())) }
+    }
+
+    /// The last day in the statement: one that has begun ends today.
+    fn end(self, calendar: &Calendar) -> Day {
+        let Some(When::Day(number)) = calendar.bounds(self.span()).1 else { return self.last };
+        Day::of_number(number).unwrap_or(self.last)
+    }
+
+    /// The month, if it is exactly one.
+    fn month(self) -> Option<Month> {
+        let month = Month::of(self.last);
+        (self.first.map(|first| (first, self.last)) == Some(month.days())).then_some(month)
+    }
+}
+
+/// The statement, after the future-dated payments if it reaches today.
+///
+/// # Errors
+/// The range is invalid, the visitor may not see the account, or no node responds.
+pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Markup, Problem> {
+    let today = visitor.calendar.today();
+    let range = Range::of(params, today)?;
+    let (caller, account) = (&visitor.caller, name(&params.name)?);
+    caller.see(&account)?;
+    let (client, _place) = (caller.client(), caller.long_read().await?);
+    client.catch_up().await?;
+    let summary =
+        client.account_summary(account, range.span(), params.until.map(|until| until.max(1)), ROWS_MAX as usize);
+    let AccountSummary { header, mut postings, chart } =
+        summary.await.map_err(|error| Problem::from(error).of_lookup())?;
+    caller.token.rights.redact_postings(&mut postings);
+    let future = if header.ends_today {
+        future_dated(visitor, &header, range.end(&visitor.calendar)).await?
+    } else {
+        html! {}
+    };
+    let (total, start, end) = (header.turnover.lines, header.left_out, header.left_out + postings.len() as u64);
+    let rows = rows(visitor, header.asset, range, &postings).await?;
+    let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
+    let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end(&visitor.calendar)));
+    let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
+    let link = |path, until: &str| url(path, &[("name", &params.name), ("from", &from), ("to", &to), ("until", until)]);
+    let in_month = |month: Month| url("/account", &[("name", &params.name), ("month", &month.to_string())]);
+    let figures = [
+        ("Opening balance", header.opening),
+        ("Money in", header.turnover.money_in),
+        ("Money out", header.turnover.money_out),
+        ("Closing balance", header.closing),
+    ];
+    Ok(html! {
+        (future)
+        section.card #statement {
+            div.row {
+                h2 { "Statement" }
+                @if let Some(month) = range.month() {
+                    @if let Some(before) = month.before() { a href=(in_month(before)) { "← " (before) } }
+                    @if month < Month::of(today) { a href=(in_month(month.next())) { (month.next()) " →" } }
+                } @else {
+                    a href=(in_month(Month::of(today))) { "This month" }
+                }
+                a href=(link("/statement.csv", "")) { "Download CSV" }
+            }
+            form.inline action="/account" {
+                (hidden(&[("name", &params.name)]))
+                label { "From" input type="date" name="from" value=(from); }
+                label { "To" input type="date" name="to" value=(to); }
+                button { "Show" }
+            }
+            dl.figures {
+                @for (label, units) in figures { div { dt { (label) } dd { (balance(header.asset, units)) } } }
+            }
+            @if let Some(chart) = chart { (chart) }
+            @if total == 0 { p.faint { "No activity in this range." } } @else {
+                (rows)
+                div.row {
+                    span.faint.grow {
+                        (grouped(&(total - end + 1).to_string())) "–" (grouped(&(total - start).to_string()))
+                        " of " (count(total, "line"))
+                    }
+                    @if end < total {
+                        a href={ (link("/account", &(end + ROWS_MAX).to_string())) "#statement" } { "Newer" }
+                    }
+                    @if start > 0 { a href={ (link("/account", &start.to_string())) "#statement" } { "Older" } }
+                }
+            }
+        }
+    })
+}
+
+/// What is in no statement up to `today`: payments with a later value date.
+async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) -> Result<Markup, ApiError> {
+    // The ledger accepts value dates up to 366 days ahead.
+    let last = day_at(ordinal(today) + 367);
+    let mut tables = Vec::new();
+    let mut listed_until = today;
+    // Without a ledger zone, tomorrow may have begun on this machine. A statement from then on ends with that day.
+    while listed_until < last {
+        let range = Range { first: Some(day_at(ordinal(listed_until) + 1)), last };
+        tables.extend(oldest_rows(visitor, &current.account, range).await?);
+        listed_until = range.end(&visitor.calendar);
+    }
+    Ok(html! {
+        @if !tables.is_empty() { section.card {
+            h2 { "Future-dated" }
+            p.faint { "The balance above includes " (balance(current.asset, current.later)) " with a value date after today." }
+            @for table in tables.iter().rev() { (table) }
+        } }
+    })
+}
+
+/// The first page of postings in a range, if it has any, with a link to all if they are more.
+async fn oldest_rows(visitor: &Visitor, account: &Account, range: Range) -> Result<Option<Markup>, ApiError> {
+    let client = visitor.caller.client();
+    let AccountSummary { header, mut postings, .. } =
+        client.account_summary(account.clone(), range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
+    if postings.is_empty() {
+        return Ok(None);
+    }
+    visitor.caller.token.rights.redact_postings(&mut postings);
+    let from = range.first.map(|first| first.to_string()).unwrap_or_default();
+    let all = url("/account", &[("name", account.as_str()), ("from", &from), ("to", &range.last.to_string())]);
+    Ok(Some(html! {
+        @if header.turnover.lines > ROWS_MAX { p { a href=(all) { "Show all" } } }
+        (rows(visitor, header.asset, range, &postings).await?)
+    }))
+}
+
+/// A table of postings, the last one first.
+async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting]) -> Result<Markup, ApiError> {
+    let placed = postings.iter().filter(|posting| posting.holds.is_some());
+    let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
+    let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.client().held_by_id(ids).await?.rows };
+    let holds = BTreeMap::from_iter(holds);
+    let culprits = culprits(visitor, postings).await?;
+    Ok(html! { div.table { table.postings {
+        thead { tr { th { "Date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
+        tbody { @for posting in postings.iter().rev() { tr {
+            @let hold = posting.holds.and_then(|_| holds.get(hold_id(posting)));
+            td.when { time { (posting.date) } }
+            td.name {
+                @if let Some(other) = &posting.counterpart { (account_between(visitor, other, range.first, range.last)) " " }
+                (badges(posting, hold))
+                @if let Outcome::Refused(why) = posting.outcome {
+                    span.faint.sentence { (decline_reason(visitor, posting, why, culprits.get(&posting.id))) }
+                }
+                (note(posting.id.as_str(), &posting.memo))
+            }
+            td.number.change {
+                @if posting.change != 0 {
+                    span.good[posting.change > 0] { (change(asset, posting.change)) }
+                } @else if let Some(amount) = posting.amount.filter(|_| posting.outcome != Outcome::Committed) {
+                    s.faint { (number(amount.asset, amount.into())) }
+                } @else if let Some(placed) = posting.holds {
+                    @let held = hold.filter(|hold| hold.is_open()).map(|hold| hold.amount);
+                    span.faint { (number(asset, placed.into())) @if held == Some(placed) { " held" } @else { " held at first" } }
+                    @if let Some(hold) = hold.filter(|hold| hold.posted > 0) {
+                        span.faint { (number(asset, hold.posted.into())) " captured" }
+                    }
+                    @if let Some(held) = held.filter(|held| *held != placed) {
+                        span.faint { (number(asset, held.into())) " held now" }
+                    }
+                } @else if let Some(held) = posting.amount.filter(|_| posting.kind == Some(LineKind::Adjust)) {
+                    span.faint { "to " (number(asset, held.into())) }
+                }
+            }
+            td.number.running { @if posting.change != 0 { (number(asset, posting.balance)) } }
+        } } }
+    } } })
+}
+
+/// The step and the account that failed in each declined transaction among these postings.
+async fn culprits(visitor: &Visitor, postings: &[Posting]) -> Result<BTreeMap<RequestId, Culprit>, ApiError> {
+    let declined =
+        postings.iter().filter(|posting| posting.verb == "transaction" && posting.outcome != Outcome::Committed);
+    let mut culprits = BTreeMap::new();
+    for id in BTreeSet::from_iter(declined.map(|posting| &posting.id)) {
+        culprits.insert(id.clone(), Culprit::of_transaction(&visitor.caller.look_up(id).await?.entry));
+    }
+    Ok(culprits)
+}
+
+/// The refusal is that of the whole request, so on its own it would seem to be about this account.
+fn decline_reason(visitor: &Visitor, posting: &Posting, why: Refusal, culprit: Option<&Culprit>) -> Markup {
+    let at_fault = culprit.and_then(|culprit| culprit.account.as_ref());
+    let is_other_step = culprit.is_some_and(|culprit| culprit.step.is_some() && culprit.step != posting.leg);
+    let is_visible = |name: &&Account| visitor.caller.token.rights.sees(name);
+    html! {
+        @if is_other_step { "another step failed: " }
+        @else if posting.leg.is_some() && culprit.is_none() { "one of its transfers failed: " }
+        (why)
+        @if let Some(name) = at_fault.filter(is_visible) { ": " (account(visitor, name)) }
+        @else if at_fault.is_some() { " (not about your accounts)" }
+    }
+}
+
+/// The id of the hold that a posting places. That of a transaction's step is not the request's.
+fn hold_id(posting: &Posting) -> &RequestId {
+    posting.pending.as_ref().unwrap_or(&posting.id)
+}
+
+/// Badges for a posting's kind and state, unless it is a plain payment. `hold` is the one that it placed, as it is now.
+fn badges(posting: &Posting, hold: Option<&Pending>) -> Markup {
+    if let Some(state) = hold.map(State::of_hold) {
+        let tone = if tone(state) == "open" { "open" } else { "plain" };
+        return badge(tone, &format!("Hold, {}", state.name().to_lowercase()));
+    }
+    let is_committed = posting.outcome == Outcome::Committed;
+    let kind = match (posting.verb, posting.kind) {
+        (_, Some(LineKind::Transfer | LineKind::Deposit | LineKind::Withdrawal)) => "",
+        (_, Some(LineKind::Draw)) if posting.amount.is_none() && is_committed => "Sweep, nothing moved",
+        (_, Some(LineKind::Open)) | ("open", _) if !is_committed => "Open account",
+        (_, Some(kind)) => kind.label(),
+        ("open", _) => "Account opened",
+        ("close", _) => "Account closed",
+        ("overdraft", _) => "Overdraft changed",
+        ("annotate", _) => "Metadata changed",
+        ("freeze", _) => "Frozen",
+        ("unfreeze", _) => "Unfrozen",
+        _ => "",
+    };
+    html! {
+        @if !kind.is_empty() { (badge("plain", kind)) " " }
+        @if posting.is_forced { (forced()) " " }
+        @if !is_committed { (badge("bad", "Declined")) }
+        @if let Some((amount, _)) = &posting.returned { (badge("open", &format!("{} refunded", grouped(amount)))) }
+    }
+}
+
+/// The file that `bankctl -o csv --excel statement` writes.
+async fn csv(visitor: Visitor, Query(params): Query<StatementParams>) -> Result<Response, ErrorPage> {
+    let range = Range::of(&params, visitor.calendar.today())?;
+    let body = statement::csv(visitor.caller, name(&params.name)?, range.span()).await?;
+    let days = match (range.month(), range.first) {
+        (Some(month), _) => month.to_string(),
+        (None, Some(first)) => format!("{first}-to-{}", range.last),
+        (None, None) => format!("to-{}", range.last),
+    };
+    Ok(download(&format!("{}-{days}.csv", params.name), body))
+}

@@ -1,0 +1,160 @@
+//! Open holds, and the queue of those that await approval.
+
+pub mod actions;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::account as name;
+use raftbank_client::ledger::{Account, Pending, RequestId};
+use serde::Deserialize;
+
+use self::actions::buttons;
+use crate::api::holds::open_holds;
+use crate::app::App;
+use crate::problem::Problem;
+use crate::rights::Hold;
+use crate::ui::shared::activity::parties;
+use crate::ui::shared::amounts::{balance, money};
+use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::layout::{account, badge, note, page, time, url};
+use crate::ui::shared::session::Visitor;
+
+/// The page size. Each hold's memo costs a read of the block that placed it.
+const ROWS_MAX: usize = 50;
+/// The most responses of a node, of up to 1,000 holds each, that are searched for one page of approvals.
+const REPLIES_MAX: usize = 50;
+
+#[derive(Deserialize)]
+struct HoldsParams {
+    /// Only holds from or to this account.
+    #[serde(default)]
+    account: String,
+    /// The cursor: expiry and id of the last hold on the previous page.
+    ms: Option<u64>,
+    #[serde(default)]
+    id: String,
+}
+
+/// One page of holds with their memos.
+struct Listing {
+    rows: Vec<(RequestId, Pending, String)>,
+    next: Option<(u64, String)>,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/holds", get(list)).route("/approvals", get(approvals))
+}
+
+async fn list(
+    visitor: Visitor,
+    Query(HoldsParams { account: of, ms, id }): Query<HoldsParams>,
+) -> Result<Markup, ErrorPage> {
+    let of = if of.is_empty() { None } else { Some(name(&of)?) };
+    if let Some(of) = &of {
+        visitor.caller.see(of)?;
+    }
+    let Listing { rows, next } = listing(&visitor, of.as_ref(), ms.map(|ms| (ms, id)), |_| true).await?;
+    let body = html! {
+        section.card {
+            @if let Some(of) = &of {
+                p { "Showing holds of " (account(&visitor, of)) ". " a href="/holds" { "Show all" } }
+            }
+            @if rows.is_empty() { p.faint { "No open holds." } } @else {
+                div.table { table.holds {
+                    thead { tr { th { "Details" } th.number { "Amount held" } th { "Expires" } } }
+                    tbody { @for (id, hold, memo) in &rows { tr {
+                        td.name {
+                            (parties(&visitor, &hold.from, &hold.to))
+                            @if hold.not_by.is_some() { " " (badge("open", "Awaiting approval")) }
+                            (note(id.as_str(), memo))
+                        }
+                        td.number { (money(hold.amount)) (captured(hold)) }
+                        td data-label="Expires" { (time(&visitor, hold.expires_ms)) }
+                    } } }
+                } }
+            }
+            (next_link("/holds", of.as_ref().map_or("", Account::as_str), next))
+        }
+    };
+    Ok(page(&visitor, "/holds", "Holds", &body))
+}
+
+async fn approvals(
+    visitor: Visitor,
+    Query(HoldsParams { ms, id, .. }): Query<HoldsParams>,
+) -> Result<Markup, ErrorPage> {
+    let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
+    let mut actions = Vec::new();
+    for (id, hold, _) in &rows {
+        let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
+        actions.push(buttons(&visitor, id, &hold, true));
+    }
+    let body = html! {
+        @if !rows.is_empty() {
+            p.faint { "Four-eyes holds that need a second person. The first to expire is at the top." }
+        } @else if next.is_some() {
+            p.says { "None of the holds searched so far awaits approval. There are more to search." }
+        } @else {
+            p.says { "Nothing awaits approval." }
+        }
+        @for ((id, hold, memo), actions) in rows.iter().zip(&actions) {
+            article.card.approval {
+                div.name {
+                    h2 { (money(hold.amount)) " " (captured(hold)) }
+                    p { (parties(&visitor, &hold.from, &hold.to)) }
+                    (note(id.as_str(), memo))
+                    p.faint {
+                        @if let Some(by) = &hold.not_by { "Requested by " (by) " · " }
+                        "expires " (time(&visitor, hold.expires_ms))
+                    }
+                }
+                (actions)
+            }
+        }
+        (next_link("/approvals", "", next))
+    };
+    Ok(page(&visitor, "/approvals", "Approvals", &body))
+}
+
+/// What partial captures have taken of a hold so far.
+fn captured(hold: &Pending) -> Markup {
+    html! { @if hold.posted > 0 { span.faint { (balance(hold.amount.asset, hold.posted.into())) " captured" } } }
+}
+
+fn next_link(path: &str, account: &str, next: Option<(u64, String)>) -> Markup {
+    html! { @if let Some((ms, id)) = next {
+        p { a href=(url(path, &[("account", account), ("ms", &ms.to_string()), ("id", &id)])) { "Next" } }
+    } }
+}
+
+async fn listing(
+    visitor: &Visitor,
+    of: Option<&Account>,
+    mut next: Option<(u64, String)>,
+    is_wanted: impl Fn(&Pending) -> bool,
+) -> Result<Listing, Problem> {
+    let mut holds = Vec::new();
+    for _ in 0..REPLIES_MAX {
+        let reply = open_holds(&visitor.caller, of, next).await?;
+        holds.extend(reply.rows.into_iter().filter(|(_, hold)| is_wanted(hold)));
+        next = reply.next;
+        if next.is_none() || holds.len() > ROWS_MAX {
+            break;
+        }
+    }
+    if holds.len() > ROWS_MAX {
+        holds.truncate(ROWS_MAX);
+        next = holds.last().map(|(id, hold)| (hold.expires_ms, id.to_string()));
+    }
+    let mut placed = visitor.caller.client().placed_holds(holds.iter().map(|(id, _)| id.clone()).collect()).await?;
+    let with_memo = |(id, hold)| {
+        let memo = placed.remove(&id).map(|placed| placed.memo).unwrap_or_default();
+        (id, hold, memo)
+    };
+    let rows = holds.into_iter().map(with_memo).collect();
+    Ok(Listing { rows, next })
+}

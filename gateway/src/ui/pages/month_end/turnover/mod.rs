@@ -1,0 +1,209 @@
+//! The turnover on the month-end page: a bar chart and a page of rows, or all rows as CSV.
+
+mod chart;
+mod prefixes;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Response;
+use axum::routing::get;
+use futures_util::stream;
+use maud::{Markup, html};
+use raftbank_client::api::{TURNOVER_ROWS_MAX, TurnoverGroup, UNSUPPORTED, When};
+use raftbank_client::journal::Audience;
+use raftbank_client::ledger::{Account, Day};
+use raftbank_client::text::BOM;
+use raftbank_client::{Span, TurnoverReport, TurnoverRow};
+use raftbank_frontend::turnover::count_accounts;
+use serde::Deserialize;
+
+use crate::api::turnover::report;
+use crate::app::App;
+use crate::problem::Problem;
+use crate::streaming::Download;
+use crate::ui::shared::amounts::number;
+use crate::ui::shared::document::download;
+use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::layout::{account_between, count, url};
+use crate::ui::shared::month::{Month, date_field, ordinal};
+use crate::ui::shared::session::Visitor;
+
+/// The page size.
+const ROWS_MAX: usize = 50;
+/// The default of `group`.
+const BY_PREFIX: &str = "prefix";
+/// The chart of a longer span goes by month, unless the rows are days.
+const CHART_DAYS_MAX: u32 = 92;
+
+/// Selects a turnover and a page of it. It shares `at` and `under` with the trial balance.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct TurnoverParams {
+    /// By default, the start of the last day's month.
+    from: String,
+    at: String,
+    under: String,
+    /// Exactly this account, in place of `under`.
+    account: String,
+    /// A [`TurnoverGroup`]. By default, a row stands for the accounts whose names agree up to the next colon.
+    group: String,
+    /// The cursor.
+    page: String,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/turnover.csv", get(csv))
+}
+
+impl TurnoverParams {
+    fn only(&self) -> Option<&str> {
+        Some(self.account.trim()).filter(|name| !name.is_empty())
+    }
+
+    fn is_by_prefix(&self) -> bool {
+        ["", BY_PREFIX].contains(&self.group.as_str())
+    }
+
+    /// Rows by prefix are folded from a report by account.
+    async fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Problem> {
+        let first = date_field(&self.from)?.unwrap_or(Month::of(last).days().0);
+        let [from, to] = [first, last].map(|day| Some(When::Day(day.number())));
+        let under = if self.only().is_some() { "" } else { self.under.trim().trim_end_matches('*') };
+        let group = if self.is_by_prefix() { "" } else { &self.group };
+        report(&visitor.caller, under, self.only(), Span { from, to }, group, &visitor.calendar).await
+    }
+}
+
+/// The section for the days up to `last`.
+///
+/// # Errors
+/// A parameter is invalid, or no node responds.
+pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> Result<Markup, Problem> {
+    let report = params.report(visitor, last).await?;
+    let first = report.from.unwrap_or(last);
+    let client = visitor.caller.client();
+    let _turn = visitor.caller.long_read().await?;
+    let after = Some(params.page.as_str()).filter(|cursor| !cursor.is_empty());
+    let page = match params.is_by_prefix() {
+        true => prefixes::page(&client, &report, after, ROWS_MAX).await,
+        false => client.turnover(&report, after, ROWS_MAX, |_, _| {}).await.map(|page| (page.rows, page.next)),
+    };
+    let (rows, next) = match page {
+        Err(error) if error.code == UNSUPPORTED => {
+            return Ok(html! { p.says { "Turnover appears here once a node has been upgraded." } });
+        }
+        page => page?,
+    };
+    let is_all = report.prefix.as_str().is_empty();
+    // Over all accounts, money in equals money out, and is no figure of the business.
+    let chart = if is_all {
+        html! {}
+    } else {
+        chart(visitor, &report, first, last).await?
+    };
+    let accounts = count(count_accounts(&client, &report, 0).await?, "account");
+    let [from, at] = [first, last].map(|day| day.to_string());
+    let only = params.only().unwrap_or_default();
+    let under = if only.is_empty() { report.prefix.as_str() } else { "" };
+    let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
+    let link = |path: &str, under: &str, cursor: &str| {
+        url(
+            path,
+            &[("from", &from), ("at", &at), ("under", under), ("account", only), ("group", group), ("page", cursor)],
+        )
+    };
+    let account = |name: &Account| account_between(visitor, name, Some(first), last);
+    let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
+    Ok(html! { section.card #turnover {
+        div.row {
+            h2 { "Turnover from " time { (first) } " through " time { (last) } }
+            a href=(link("/turnover.csv", under, "")) { "Download CSV" }
+        }
+        form.inline action="/month-end#turnover" {
+            label { "From" input type="date" name="from" value=(first); }
+            label { "Through" input type="date" name="at" value=(last); }
+            label { "Names that start with" input name="under" value=(under) maxlength="64" autocapitalize="off"; }
+            label { "Or exactly this account" input name="account" value=(only) maxlength="64" autocapitalize="off"; }
+            label { "One row for each" select name="group" { @for name in groups { option selected[name == group] { (name) } } } }
+            button { "Show" }
+        }
+        p.name {
+            @if !only.is_empty() { "Account " strong { (only) } "." }
+            @else if is_all { "The whole ledger (" (accounts) "). Each payment counts as money out of one account and as money into another." }
+            @else { strong { (under) "*" } " (" (accounts) ")." }
+        }
+        (chart)
+        @if rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
+        @else { (table(account, report.group, &rows, |under| link("/month-end", under, "") + "#turnover")) }
+        div.row {
+            @if after.is_some() { a href={ (link("/month-end", under, "")) "#turnover" } { "First rows" } }
+            @if let Some(next) = &next { a href={ (link("/month-end", under, next)) "#turnover" } { "Next rows" } }
+        }
+    } })
+}
+
+async fn chart(visitor: &Visitor, report: &TurnoverReport, first: Day, last: Day) -> Result<Markup, Problem> {
+    let mut by_period = report.clone();
+    by_period.group = match report.group {
+        group @ (TurnoverGroup::Day | TurnoverGroup::Month) => group,
+        _ if ordinal(last) - ordinal(first) < CHART_DAYS_MAX => TurnoverGroup::Day,
+        _ => TurnoverGroup::Month,
+    };
+    let bars = visitor.caller.client().turnover(&by_period, None, TURNOVER_ROWS_MAX as usize, |_, _| {}).await?;
+    Ok(html! {
+        @if bars.next.is_some() { p.faint { "For a chart, choose a shorter span or rows by month." } }
+        @else { (chart::draw(&bars.rows, by_period.group, first, last)) }
+    })
+}
+
+/// `link` leads to the turnover under a prefix.
+fn table(
+    account: impl Fn(&Account) -> Markup,
+    group: TurnoverGroup,
+    rows: &[TurnoverRow],
+    link: impl Fn(&str) -> String,
+) -> Markup {
+    let has_balances = group == TurnoverGroup::Account;
+    let is_account = has_balances || group == TurnoverGroup::Counterpart;
+    let labels = ["Opening", "Money in", "Money out", "Closing"];
+    html! { div.table { table.turnover {
+        thead { tr {
+            th.sentence { (group.name()) }
+            @for label in if has_balances { &labels[..] } else { &labels[1..3] } { th.number { (label) } }
+        } }
+        tbody { @for row in rows { tr {
+            th scope="row" {
+                @if let Some(prefix) = row.key.strip_suffix('*') { a.name href=(link(prefix)) { (row.key) } }
+                @else if let Some(name) = Account::parse(&row.key).ok().filter(|_| is_account) { (account(&name)) }
+                @else { time { (row.key) } }
+                " " span.faint { (row.asset.code()) }
+            }
+            @let figures = [row.opening, Some(row.money_in), Some(row.money_out), row.closing()];
+            @for (label, units) in labels.into_iter().zip(figures) { @if let Some(units) = units {
+                td.number data-label=(label) { (number(row.asset, units)) }
+            } }
+        } } }
+    } } }
+}
+
+/// The file that `bankctl -o csv --excel turnover` writes. It holds one page at a time.
+async fn csv(visitor: Visitor, Query(params): Query<TurnoverParams>) -> Result<Response, ErrorPage> {
+    let last = date_field(&params.at)?.unwrap_or(visitor.calendar.today());
+    let report = params.report(&visitor, last).await?;
+    let name = format!("turnover-{}-to-{last}.csv", report.from.unwrap_or(last));
+    let client = visitor.caller.client();
+    let sending = Download::admit(visitor.caller)?;
+    client.catch_up().await?;
+    let mut header = BOM.to_owned();
+    report.write_csv_header(&mut header);
+    let pieces = stream::try_unfold(Some((client, report, None::<String>)), |state| async move {
+        let Some((client, report, after)) = state else { return Ok(None) };
+        let page = client.turnover(&report, after.as_deref(), TURNOVER_ROWS_MAX as usize, |_, _| {}).await?;
+        let mut text = String::new();
+        page.rows.iter().for_each(|row| report.write_csv_row(&mut text, row, Audience::Spreadsheet));
+        Ok(Some((text.into_bytes(), page.next.map(|next| (client, report, Some(next))))))
+    });
+    Ok(download(&name, sending.respond(header.into(), pieces).await?))
+}

@@ -1,0 +1,201 @@
+//! The page of one request: its current state, its movements, related requests, and the available actions.
+
+pub mod movements;
+pub mod receipts;
+pub mod timeline;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Query, State};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::PaymentDetails;
+use raftbank_client::ledger::{EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
+use raftbank_client::text::visible;
+use raftbank_frontend::payment::{Progress, Summary, amount_caveats, retain_lines_of};
+use serde::Deserialize;
+
+use self::movements::Movements;
+use self::timeline::timeline;
+use super::holds;
+use super::month_end::totals;
+use super::refund;
+use crate::api::lookup;
+use crate::api::lookup::visible_lines;
+use crate::app::App;
+use crate::rights::{Denied, Hold};
+use crate::ui::shared::activity::{self, kind};
+use crate::ui::shared::amounts::money;
+use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::hold_history::HoldHistory;
+use crate::ui::shared::layout::{
+    count, forced, metadata, page_with_own_heading, pairs, request, stale_notice, text, time, url,
+};
+use crate::ui::shared::payment_summary::{detail, is_forced, listed, tone};
+use crate::ui::shared::session::Visitor;
+
+/// The most holds of one request whose history its page tells.
+const EXPLAINED_MAX: usize = 3;
+
+#[derive(Deserialize)]
+struct PaymentParams {
+    id: String,
+    /// The key of a refund form, in links of earlier releases.
+    refund: Option<String>,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/request", get(payment))
+}
+
+async fn payment(
+    State(app): State<Arc<App>>,
+    visitor: Visitor,
+    Query(PaymentParams { id, refund }): Query<PaymentParams>,
+) -> Result<Response, ErrorPage> {
+    let id = id.trim();
+    if let Some(key) = refund {
+        return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
+    }
+    let freshness = app.try_catch_up().await;
+    let payment = lookup::payment(&visitor.caller, id, Some(&freshness)).await?;
+    let is_stale = freshness.is_stale();
+    let moved = &payment.request;
+    let (entry, own) = (&moved.entry, &moved.entry.request);
+    let mut lines = visible_lines(&visitor.caller, moved);
+    let hidden_lines = moved.lines().len() - lines.len();
+    // The id of a hold that a transaction has placed: the page is about that hold alone.
+    let is_step = own.id.as_str() != id;
+    retain_lines_of(id, &own.id, &mut lines);
+    if is_step && lines.is_empty() {
+        return Err(Denied::Id(format!("hold {id} involves only accounts that your token has no access to")).into());
+    }
+    let holds = holds_of(&payment, &lines);
+    let histories =
+        Vec::from_iter(holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(&payment, id, hold)));
+    let rights = &visitor.caller.token.rights;
+    let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
+    let summary = Summary::of(entry, &lines, &progress, visitor.calendar.today());
+    let detail = detail(&summary, entry, &lines, rights);
+    let Summary { amounts, state, memo, .. } = summary;
+    let is_committed = entry.outcome == Outcome::Committed;
+    let mut parts = refund::own_parts(entry, &payment.refundable).to_vec();
+    parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
+    let mut actions = html! {};
+    if is_committed
+        && !is_stale
+        && let [(id, hold)] = &holds[..]
+    {
+        let mut requests = payment.related.iter().chain([moved]);
+        let placing = requests.find(|row| row.entry.ids().any(|own| own == id));
+        let author = placing.map(|row| (row.entry.request.by.as_ref(), row.time_ms));
+        let hold = Hold { is_own: visitor.caller.is_creator(hold, author), pending: hold.clone() };
+        actions = holds::actions::buttons(&visitor, id, &hold, false);
+    }
+    let own_history = histories.iter().find(|history| history.id.as_str() == id && history.captures().next().is_some());
+    let captures = own_history.map(|history| history.captures_table(&visitor, history.captures().count() > 1));
+    let kind = if is_step { "Hold" } else { kind(&own.operation) };
+    let movements = Movements { visitor: &visitor, moved, lines: &lines, parts: &parts, holds: &holds, is_step };
+    let body = html! {
+        (stale_notice(is_stale))
+        section.card.state.(tone(state)) {
+            h1.lead {
+                @for amount in &amounts { span.big.amount { (money(*amount)) } " " }
+                @if amounts.is_empty() { (kind) " " }
+                @if !memo.is_empty() { span.memo { (text(&memo)) } }
+            }
+            div.headline {
+                @if !amounts.is_empty() { p.kind { (kind) } }
+                p.badge.(tone(state)) #state { (state.name()) }
+                @if is_forced(entry, &lines, rights) { (forced()) }
+                @if !is_stale { (refund::button(&visitor, id, &payment)) }
+            }
+            @if !detail.is_empty() { p.sentence { (detail) } }
+            @for sentence in amount_caveats(entry, &lines) { p.sentence { (sentence) } }
+            @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }
+            (actions)
+        }
+        @if let Some(captures) = captures { section.card #captures { h2 { "Captures" } (captures) } }
+        @if let Some(table) = movements.table() {
+            section.card {
+                h2 { "Movements" }
+                (table)
+                @if hidden_lines > 0 && !is_step && !rights.is_confined() {
+                    p.faint { "Not shown: " (count(hidden_lines as u64, "movement")) " between other accounts." }
+                }
+            }
+        }
+        @if let Some(attestation) = own.attestation() { (totals::attested(attestation)) }
+        div.two {
+            (timeline(&visitor, &payment, &holds, &histories))
+            section.card {
+                h2 { "Details" }
+                dl {
+                    dt { "Id" } dd { code { (id) } }
+                    @if is_step { dt { "Placed by" } dd { (request(own.id.as_str())) } }
+                    @if lines.is_empty() { dt { "Subject" } dd { (activity::subject(&visitor, entry)) } }
+                    @if let Some(by) = &own.by { dt { "Author" } dd { (by) } }
+                    dt { "Time" } dd { (time(&visitor, moved.time_ms)) }
+                    @if own.date.is_some() || is_committed && own.operation.moves_money() {
+                        dt { @if is_committed { "Value date" } @else { "Requested value date" } } dd { (payment.found.date()) }
+                    }
+                    dt { "Block" }
+                    dd { @if rights.sees_all() {
+                        a href={ "/block?height=" (moved.height) } { (moved.height) }
+                    } @else { (moved.height) } }
+                }
+                @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
+                (inherited_metadata(&visitor, &own.metadata, &lines))
+            }
+        }
+        (receipts::section(&app, &visitor, &payment))
+    };
+    let title = [listed(&amounts), visible(&memo).into_owned(), format!("{kind} {id}")];
+    let title = Vec::from_iter(title.into_iter().filter(|part| !part.is_empty())).join(" · ");
+    Ok(page_with_own_heading(&visitor, "/payments", &title, &body).into_response())
+}
+
+/// What the state leaves unsaid about a committed request. `id` is that of the page.
+fn explanation(operation: &Operation, lines: &[EntryLine<'_>], id: &str, histories: &[HoldHistory<'_>]) -> Markup {
+    let is_draw = operation.has_steps() && operation.steps().all(|step| step.kind == LineKind::Draw);
+    html! {
+        @for history in histories { p.name {
+            @if history.id.as_str() != id { "Hold " (request(history.id.as_str())) ": " }
+            (history.sentence())
+        } }
+        @if lines.iter().any(|line| line.is_forced) {
+            p { "A forced payment goes through even if it overdraws the payer, or the payer is frozen." }
+        }
+        @if is_draw && lines.is_empty() { p { "Nothing was available to sweep." } }
+    }
+}
+
+/// The holds that these lines place, adjust or end, as they are now.
+fn holds_of(payment: &PaymentDetails, lines: &[EntryLine<'_>]) -> Vec<(RequestId, Pending)> {
+    let is_named = |id: &RequestId| match &payment.hold {
+        Some(hold) => hold == id && !lines.is_empty(),
+        None => lines.iter().any(|line| line.refunds.is_none() && line.hold == Some(id)),
+    };
+    payment.holds.iter().filter(|(id, _)| is_named(id)).map(|(id, hold)| (id.clone(), hold.clone())).collect()
+}
+
+/// The further pairs by which a search finds this request, under the holds or payments that they come from. Those that
+/// have the same pairs share a list.
+fn inherited_metadata(visitor: &Visitor, own: &Metadata, lines: &[EntryLine<'_>]) -> Markup {
+    let mut by_source: BTreeMap<&RequestId, BTreeSet<(&str, &str)>> = BTreeMap::new();
+    for line in lines.iter().filter(|line| visitor.caller.token.rights.sees_line(line)) {
+        let Some(id) = line.related() else { continue };
+        by_source.entry(id).or_default().extend(line.inherited().filter(|pair| own.iter().all(|known| known != *pair)));
+    }
+    let mut by_pairs: BTreeMap<BTreeSet<(&str, &str)>, Vec<&RequestId>> = BTreeMap::new();
+    for (id, pairs) in by_source.into_iter().filter(|(_, pairs)| !pairs.is_empty()) {
+        by_pairs.entry(pairs).or_default().push(id);
+    }
+    html! { @for (inherited, ids) in by_pairs {
+        h2 { "Metadata of " (request(ids[0].as_str())) @if ids.len() > 1 { " and " (ids.len() - 1) " more" } }
+        dl { (pairs(inherited)) }
+    } }
+}

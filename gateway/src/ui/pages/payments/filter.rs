@@ -1,0 +1,295 @@
+//! The list's filters: as they are in the URL and the form, and as criteria.
+
+use maud::{Markup, html};
+use raftbank_client::api::When;
+use raftbank_client::ledger::{Asset, Assets, Author, Day, LineKind, Money};
+use raftbank_client::{Decimal, check_height};
+use raftbank_frontend::payment::State;
+use serde::Deserialize;
+
+use super::row::Row;
+use crate::position::Position;
+use crate::problem::Problem;
+use crate::rights::{Denied, Rights, Scope};
+use crate::ui::shared::layout::url;
+use crate::ui::shared::month::{date_field, day_at, ordinal};
+
+/// As in the search box.
+const TEXT_CHARS_MAX: usize = 256;
+
+/// Each value of `type` with its label.
+const TYPES: [(&str, &str, Type); 12] = [
+    ("", "All payments", Type::Payments),
+    ("transfer", "Transfer", Type::Of(&[LineKind::Transfer])),
+    ("deposit", "Deposit", Type::Of(&[LineKind::Deposit])),
+    ("withdrawal", "Withdrawal", Type::Of(&[LineKind::Withdrawal])),
+    ("draw", "Draw or sweep", Type::Of(&[LineKind::Draw])),
+    ("hold", "Hold", Type::Of(&[LineKind::Hold])),
+    ("capture", "Capture", Type::Of(&[LineKind::Capture, LineKind::PartialCapture])),
+    ("adjust", "Hold adjustment", Type::Of(&[LineKind::Adjust])),
+    ("void", "Void", Type::Of(&[LineKind::Void])),
+    ("refund", "Refund", Type::Of(&[LineKind::Refund])),
+    ("forced", "Forced", Type::Forced),
+    ("all", "All requests", Type::All),
+];
+
+/// The query of the URL. An empty field is not set.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct FilterParams {
+    q: String,
+    from: String,
+    to: String,
+    min: String,
+    max: String,
+    account: String,
+    by: String,
+    currency: String,
+    r#type: String,
+    state: String,
+    /// The cursor. Links of earlier releases have a height alone.
+    pub before: String,
+}
+
+/// Which requests are listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Type {
+    /// Each payment once.
+    Payments,
+    /// Those whose main step is of one of these kinds.
+    Of(&'static [LineKind]),
+    Forced,
+    /// Also those that are not about money.
+    All,
+}
+
+/// The criteria, validated. Every one that is set must match.
+#[derive(Clone, Debug)]
+pub struct Filter {
+    pub text: String,
+    /// Value dates, inclusive.
+    pub from: Option<Day>,
+    pub to: Option<Day>,
+    /// Bounds of the headline amount, inclusive.
+    pub min: Option<Decimal>,
+    pub max: Option<Decimal>,
+    /// An account or a prefix. Rows then show only those accounts' movements.
+    pub account: Option<Scope>,
+    pub author: Option<String>,
+    pub asset: Option<Asset>,
+    pub kind: Type,
+    pub state: Option<State>,
+    pub before: Option<(u64, u32)>,
+}
+
+/// A field that is wrong.
+pub struct Invalid {
+    pub field: &'static str,
+    pub problem: Box<Problem>,
+}
+
+impl Filter {
+    /// `head` is the height of the chain.
+    ///
+    /// # Errors
+    /// A field is invalid, or names an account that the token may not see.
+    pub fn new(params: &FilterParams, assets: &Assets, rights: &Rights, head: u64) -> Result<Self, Invalid> {
+        let text = params.q.trim().to_owned();
+        if text.chars().count() > TEXT_CHARS_MAX {
+            return Err(invalid("q", format!("Words: at most {TEXT_CHARS_MAX} characters are allowed")));
+        }
+        let day =
+            |field, label, text| date_field(text).map_err(|why| invalid(field, format!("{label}: {}", why.detail)));
+        let (from, to) = (day("from", "From date", &params.from)?, day("to", "To date", &params.to)?);
+        if let Some((from, to)) = from.zip(to).filter(|(from, to)| from > to) {
+            return Err(invalid("to", format!("the dates start on {from}, after their end on {to}")));
+        }
+        let (min, max) = (amount("min", "Min. amount", &params.min)?, amount("max", "Max. amount", &params.max)?);
+        if let Some((min, max)) = min.zip(max).filter(|(min, max)| !min.is_between(None, Some(*max))) {
+            return Err(invalid("max", format!("the minimum amount {min} is above the maximum {max}")));
+        }
+        let scope = given(&params.account).map(|text| Scope::try_from(text.to_owned())).transpose();
+        let account = scope.map_err(|why| invalid("account", format!("Account: {why}")))?;
+        let author = given(&params.by).map(Author::parse).transpose();
+        let author = author.map_err(|why| invalid("by", format!("Author: {why}")))?.map(|author| author.to_string());
+        if let Some(account) = account.as_ref().and_then(Scope::account).filter(|account| !rights.sees(account)) {
+            return Err(Invalid { field: "account", problem: Box::new(Denied::Account(account).into()) });
+        }
+        let asset = choice("currency", &params.currency, assets.iter().map(|asset| (asset.to_string(), asset)))?;
+        let kind =
+            choice("type", &params.r#type, TYPES[1..].iter().map(|(code, _, kind)| ((*code).to_owned(), *kind)))?;
+        let state = choice("state", &params.state, State::ALL.into_iter().map(|state| (state.code(), state)))?;
+        let before = given(&params.before).map(|text| cursor(text, head)).transpose();
+        let before = before.map_err(|problem| Invalid { field: "before", problem: Box::new(problem) })?;
+        Ok(Self {
+            text,
+            from,
+            to,
+            min,
+            max,
+            account,
+            author,
+            asset,
+            kind: kind.unwrap_or(Type::Payments),
+            state,
+            before,
+        })
+    }
+
+    /// The first and last value date, each moved outwards by `margin_days`.
+    pub fn span(&self, margin_days: u32) -> [Option<When>; 2] {
+        let from = self.from.map(|day| day_at(ordinal(day).saturating_sub(margin_days)));
+        let to = self.to.map(|day| day_at(ordinal(day) + margin_days));
+        [from, to].map(|day| day.map(|day| When::Day(day.number())))
+    }
+
+    /// Tests the criteria that concern a row as it is shown: all but text, account and author.
+    pub fn admits(&self, row: &Row) -> bool {
+        if self.from.is_some_and(|from| row.date < from) || self.to.is_some_and(|to| row.date > to) {
+            return false;
+        }
+        let is_type = match self.kind {
+            Type::Payments => row.is_payment && !row.summary.is_redundant,
+            Type::Of(kinds) => row.kind.is_some_and(|kind| kinds.contains(&kind)),
+            Type::Forced => row.is_forced,
+            Type::All => true,
+        };
+        let is_amount = |amount: &Money| {
+            self.asset.is_none_or(|asset| asset == amount.asset)
+                && Decimal::from(*amount).is_between(self.min, self.max)
+        };
+        let is_any_amount = self.asset.is_none() && self.min.is_none() && self.max.is_none();
+        is_type
+            && self.state.is_none_or(|state| state == row.summary.state)
+            && (is_any_amount || row.summary.amounts.iter().any(is_amount))
+    }
+}
+
+impl FilterParams {
+    /// How many filters are set.
+    pub fn count(&self) -> usize {
+        self.fields().iter().filter_map(|(_, value)| given(value)).count()
+    }
+
+    /// A path with these filters and another cursor.
+    pub fn url(&self, path: &str, before: &str) -> String {
+        let address = url(path, &[&self.fields()[..], &[("before", before)]].concat());
+        address.trim_end_matches('?').to_owned()
+    }
+
+    /// The form, filled in as it was sent. `wrong` is the field that `#filter-error` is about.
+    pub fn form(&self, assets: &Assets, wrong: Option<&str>) -> Markup {
+        let marks = |name| (wrong == Some(name)).then_some(("true", "filter-error")).unzip();
+        let input = |name, label: &str, kind: &str, value: &str| {
+            let ((invalid, described), is_amount) = (marks(name), ["min", "max"].contains(&name));
+            html! { label.(format!("by-{name}")) {
+                (label)
+                input type=(kind) name=(name) value=(value) inputmode=[is_amount.then_some("decimal")]
+                    placeholder=[placeholder(name)] autocapitalize="off"
+                    spellcheck="false" aria-invalid=[invalid] aria-describedby=[described];
+            } }
+        };
+        let select = |name, label: &str, value: &str, options: Vec<(String, String)>| {
+            let (invalid, described) = marks(name);
+            html! { label.(format!("by-{name}")) {
+                (label)
+                select name=(name) aria-invalid=[invalid] aria-describedby=[described] {
+                    @for (code, text) in &options {
+                        option value=(code) selected[code.eq_ignore_ascii_case(value.trim())] { (text) }
+                    }
+                }
+            } }
+        };
+        let any = || [(String::new(), "Any".to_owned())].into_iter();
+        let currencies = Vec::from_iter(any().chain(assets.iter().map(|asset| (asset.to_string(), asset.to_string()))));
+        let types = Vec::from_iter(TYPES.map(|(code, label, _)| (code.to_owned(), label.to_owned())));
+        let states = Vec::from_iter(any().chain(State::ALL.map(|state| (state.code(), state.name().to_owned()))));
+        let has_rare_filter = [&self.min, &self.max, &self.by, &self.currency].iter().any(|text| given(text).is_some());
+        html! { form.filters action="/payments" aria-label="Filters" {
+            // On a phone, the fields would push the list off the screen.
+            label.tick.unfold {
+                input type="checkbox" checked[wrong.is_some()];
+                "Show filters" @if self.count() > 0 { " (" (self.count()) " set)" }
+            }
+            (input("q", "Words", "text", &self.q))
+            (input("account", "Account", "text", &self.account))
+            (select("type", "Type", &self.r#type, types))
+            (select("state", "State", &self.state, states))
+            (input("from", "From date", "date", &self.from))
+            (input("to", "To date", "date", &self.to))
+            details.more open[has_rare_filter] {
+                summary { "More filters" }
+                div {
+                    (input("min", "Min. amount", "text", &self.min))
+                    (input("max", "Max. amount", "text", &self.max))
+                    (input("by", "Author", "text", &self.by))
+                    @if currencies.len() > 1 { (select("currency", "Currency", &self.currency, currencies)) }
+                }
+            }
+            div.apply { button.main { "Filter" } @if self.count() > 0 { a href="/payments" { "Clear" } } }
+            @if wrong.is_none() { a.download href=(self.url("/payments.csv", "")) { "Download CSV" } }
+        } }
+    }
+
+    fn fields(&self) -> [(&'static str, &str); 10] {
+        let Self { q, from, to, min, max, account, by, currency, r#type, state, before: _ } = self;
+        [
+            ("q", q),
+            ("account", account),
+            ("by", by),
+            ("type", r#type),
+            ("state", state),
+            ("from", from),
+            ("to", to),
+            ("min", min),
+            ("max", max),
+            ("currency", currency),
+        ]
+        .map(|(name, value)| (name, value.as_str()))
+    }
+}
+
+fn placeholder(field: &str) -> Option<&'static str> {
+    match field {
+        "q" => Some("Memo, id, amount or key:value"),
+        "account" => Some("A name, or a prefix and *"),
+        _ => None,
+    }
+}
+
+fn invalid(field: &'static str, why: String) -> Invalid {
+    Invalid { field, problem: Box::new(Problem::usage("bad_filter", why)) }
+}
+
+fn given(text: &str) -> Option<&str> {
+    Some(text.trim()).filter(|text| !text.is_empty())
+}
+
+/// The start of what the user typed, for a message.
+fn quoted(text: &str) -> String {
+    format!("{:?}", String::from_iter(text.chars().take(40)))
+}
+
+fn amount(field: &'static str, label: &str, text: &str) -> Result<Option<Decimal>, Invalid> {
+    let advice = "write a number without sign or currency, such as 12.50 or 1,500";
+    let wrong = || invalid(field, format!("{label}: {} is not an amount; {advice}", quoted(text)));
+    given(text).map(|text| Decimal::readings(text).next().ok_or_else(wrong)).transpose()
+}
+
+fn choice<T>(field: &'static str, text: &str, all: impl Iterator<Item = (String, T)>) -> Result<Option<T>, Invalid> {
+    let Some(text) = given(text) else { return Ok(None) };
+    let (codes, values): (Vec<_>, Vec<_>) = all.unzip();
+    match codes.iter().position(|code| code.eq_ignore_ascii_case(text)) {
+        Some(at) => Ok(values.into_iter().nth(at)),
+        None if codes.is_empty() => Err(invalid(field, format!("this ledger has no {field} to filter by"))),
+        None => Err(invalid(field, format!("unknown {field} {}; use one of {}", quoted(text), codes.join(", ")))),
+    }
+}
+
+fn cursor(text: &str, head: u64) -> Result<(u64, u32), Problem> {
+    if let Ok(height) = text.parse() {
+        check_height(height, head)?;
+        return Ok((height, 0));
+    }
+    text.parse().map(|Position { height, index }| (height, index))
+}
