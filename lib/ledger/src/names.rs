@@ -7,7 +7,7 @@ use arrayvec::ArrayString;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use crate::asset::Asset;
+use crate::money::asset::Asset;
 
 /// The reason why a name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! Counters of the writes to sled and of fsyncs, for `tests/src/counts`. They compile to nothing without the feature
+//! Counters of the writes to sled and of fsyncs, for `tests/harness/counts`. They compile to nothing without the feature
 //! `counts`, which no shipped build has.
 
 /// Totals over all stores in this process; zero without the feature `counts`.

@@ -185,7 +185,7 @@ fn every_message_is_described() -> Result<()> {
     let text = page("reference/wire.md")?;
     let mut wrong = Vec::new();
     for (file, name, heading) in [
-        ("lib/api/src/request.rs", "NodeRequest", "### Requests"),
+        ("lib/api/src/request/mod.rs", "NodeRequest", "### Requests"),
         ("lib/api/src/reply.rs", "NodeReply", "### Replies"),
         ("lib/api/src/relay.rs", "RelayRequest", "### Requests to the relay"),
         ("lib/api/src/relay.rs", "RelayReply", "### Replies of the relay"),

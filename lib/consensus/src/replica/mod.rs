@@ -11,7 +11,7 @@
 //!    against this leader's log.
 //! 3. A reply is evidence only for the term and round that it answers.
 //!
-//! `rules/plain.rs` states most of these and the other rules of the protocol, one function each.
+//! `rules/real.rs` states most of these and the other rules of the protocol, one function each.
 
 mod chunk_size;
 mod election;

@@ -1,12 +1,12 @@
-//! The durability rules that every store applies, one small function each. Read them in `plain.rs`.
+//! The durability rules that every store applies, one small function each. Read them in `real.rs`.
 //!
 //! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
 
 #[cfg(any(test, feature = "mutants"))]
 mod mutants;
-mod plain;
+mod real;
 
 #[cfg(any(test, feature = "mutants"))]
 pub use self::mutants::*;
 #[cfg(not(any(test, feature = "mutants")))]
-pub use self::plain::*;
+pub use self::real::*;

@@ -1,4 +1,4 @@
-//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
+//! Each function returns the result of its namesake in `real.rs`, unless an enabled mutant breaks the rule.
 
 use raftbank_api::MemberVersion;
 use raftbank_api::relay_list::RelayList;
@@ -9,194 +9,194 @@ use raftbank_mutants::mutant;
 use crate::message::CallId;
 use crate::relay_list::Origin;
 use crate::requests::kind::RequestKind;
-use crate::rules::plain;
+use crate::rules::real;
 
 // Responses.
 
 pub fn is_not_executed(may_commit: bool, has_copy: bool) -> bool {
-    plain::is_not_executed(may_commit && !mutant!(NotExecutedLie), has_copy)
+    real::is_not_executed(may_commit && !mutant!(NotExecutedLie), has_copy)
 }
 
 pub fn is_own_proposal(proposed: &Entry, committed: &Record) -> bool {
-    plain::is_own_proposal(proposed, committed) || mutant!(AnyCommitAnswers)
+    real::is_own_proposal(proposed, committed) || mutant!(AnyCommitAnswers)
 }
 
 // Forwarding.
 
 pub fn is_for_this_process(call: CallId, process: u64) -> bool {
-    plain::is_for_this_process(call, process) || mutant!(LateAnswerTaken)
+    real::is_for_this_process(call, process) || mutant!(LateAnswerTaken)
 }
 
 pub fn can_forward_conditional(leaders_level: Option<u32>, applied_level: u32) -> bool {
-    plain::can_forward_conditional(leaders_level, applied_level) || mutant!(ConditionForwardedBlindly)
+    real::can_forward_conditional(leaders_level, applied_level) || mutant!(ConditionForwardedBlindly)
 }
 
 pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {
-    plain::forwards_condition(leaders_level, applied_level) && !mutant!(ConditionNotForwarded)
+    real::forwards_condition(leaders_level, applied_level) && !mutant!(ConditionNotForwarded)
 }
 
 // Conditional writes.
 
 pub fn defers_condition(is_serving: bool) -> bool {
-    plain::defers_condition(is_serving) && !mutant!(ConditionCheckedEarly)
+    real::defers_condition(is_serving) && !mutant!(ConditionCheckedEarly)
 }
 
 pub fn fails_condition(setting: Option<&[u8]>) -> bool {
-    plain::fails_condition(setting) && !mutant!(ConditionIgnored)
+    real::fails_condition(setting) && !mutant!(ConditionIgnored)
 }
 
 // Blocks.
 
 pub fn extends(header: &Header, previous: Hash) -> bool {
-    plain::extends(header, previous) || mutant!(PreviousNotVerified)
+    real::extends(header, previous) || mutant!(PreviousNotVerified)
 }
 
 // Pipelining.
 
 pub fn pipelines_at(applied_level: u32) -> bool {
-    plain::pipelines_at(applied_level) || mutant!(PipelinesTooEarly)
+    real::pipelines_at(applied_level) || mutant!(PipelinesTooEarly)
 }
 
 pub fn drains_pipeline(kind: &RequestKind) -> bool {
-    plain::drains_pipeline(kind) && !mutant!(PipelinesAcrossChange)
+    real::drains_pipeline(kind) && !mutant!(PipelinesAcrossChange)
 }
 
 pub fn is_superseded(proposed: Term, committed: Term) -> bool {
-    plain::is_superseded(proposed, committed) && !mutant!(OrphanKept)
+    real::is_superseded(proposed, committed) && !mutant!(OrphanKept)
 }
 
 // The relay list.
 
 pub fn edited_list_version(version: u64) -> u64 {
-    plain::edited_list_version(version).saturating_add(if mutant!(RelayEditOutranks) { 1 << 17 } else { 0 })
+    real::edited_list_version(version).saturating_add(if mutant!(RelayEditOutranks) { 1 << 17 } else { 0 })
 }
 
 pub fn reported_list<'a>(stored: &'a RelayList, adopted: &'a RelayList) -> &'a RelayList {
-    if mutant!(RelayListNotSynced) { adopted } else { plain::reported_list(stored, adopted) }
+    if mutant!(RelayListNotSynced) { adopted } else { real::reported_list(stored, adopted) }
 }
 
 pub fn confirms_list(stored: usize, voters: usize) -> bool {
-    plain::confirms_list(stored, voters) || mutant!(MinorityConfirmsRelays) && stored > 0
+    real::confirms_list(stored, voters) || mutant!(MinorityConfirmsRelays) && stored > 0
 }
 
 pub fn has_moved(has_list: bool, is_served: bool) -> bool {
-    plain::has_moved(has_list, is_served || mutant!(StoredCountsAsMoved))
+    real::has_moved(has_list, is_served || mutant!(StoredCountsAsMoved))
 }
 
 pub fn is_pinned(origin: Origin, is_retired: bool) -> bool {
-    plain::is_pinned(origin, is_retired) || mutant!(SeedDialledForever)
+    real::is_pinned(origin, is_retired) || mutant!(SeedDialledForever)
 }
 
 pub fn may_inject_faults(is_dropped: bool, is_retired: bool) -> bool {
-    plain::may_inject_faults(is_dropped, is_retired) || mutant!(AnyRelayInjectsFaults)
+    real::may_inject_faults(is_dropped, is_retired) || mutant!(AnyRelayInjectsFaults)
 }
 
 // Stalled disks.
 
 pub fn is_prompt(matched: Index, late_through: Index) -> bool {
-    plain::is_prompt(matched, late_through) || mutant!(YieldsToSlowDisk)
+    real::is_prompt(matched, late_through) || mutant!(YieldsToSlowDisk)
 }
 
 pub fn yields_leadership(is_stalled: bool, prompt_voters: usize, quorum: usize) -> bool {
     let quorum = if mutant!(YieldsWithoutQuorum) { 1 } else { quorum };
-    plain::yields_leadership(is_stalled, prompt_voters, quorum) && !mutant!(StalledLeaderStays)
+    real::yields_leadership(is_stalled, prompt_voters, quorum) && !mutant!(StalledLeaderStays)
 }
 
 // Time.
 
 pub fn block_time_ms(own_ms: u64, quorum_ms: Option<u64>, skew_ms: u64) -> u64 {
-    if mutant!(ClockNotCompared) { own_ms } else { plain::block_time_ms(own_ms, quorum_ms, skew_ms) }
+    if mutant!(ClockNotCompared) { own_ms } else { real::block_time_ms(own_ms, quorum_ms, skew_ms) }
 }
 
 pub fn is_time_plausible(ahead_ms: u64, limit_ms: u64) -> bool {
-    plain::is_time_plausible(ahead_ms, limit_ms) || mutant!(TimeNotChecked)
+    real::is_time_plausible(ahead_ms, limit_ms) || mutant!(TimeNotChecked)
 }
 
 // Peers.
 
 pub fn is_same_incarnation(stored: u64, claimed: u64) -> bool {
-    plain::is_same_incarnation(stored, claimed) || mutant!(IncarnationNotChecked)
+    real::is_same_incarnation(stored, claimed) || mutant!(IncarnationNotChecked)
 }
 
 pub fn notifies_refused_peer(since_last_ms: Option<u64>, interval_ms: u64) -> bool {
-    plain::notifies_refused_peer(since_last_ms, interval_ms) && !mutant!(OutcastNotTold)
+    real::notifies_refused_peer(since_last_ms, interval_ms) && !mutant!(OutcastNotTold)
 }
 
 pub fn is_open_dispute(index: Index, committed: Index) -> bool {
-    plain::is_open_dispute(index, committed) && !mutant!(DisputeNotTold)
+    real::is_open_dispute(index, committed) && !mutant!(DisputeNotTold)
 }
 
 // Fencing.
 
 pub fn is_cleared_by(is_supported: Option<bool>, has_passed: bool) -> bool {
-    plain::is_cleared_by(is_supported, has_passed) || mutant!(CopyVotesUnchecked)
+    real::is_cleared_by(is_supported, has_passed) || mutant!(CopyVotesUnchecked)
 }
 
 pub fn may_be_fenced(is_in_service: bool) -> bool {
-    plain::may_be_fenced(is_in_service && !mutant!(FencedInService)) && !mutant!(CopyNotFenced)
+    real::may_be_fenced(is_in_service && !mutant!(FencedInService)) && !mutant!(CopyNotFenced)
 }
 
 pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
-    plain::is_duplicate(refused_for_ms, confirm_ms) || mutant!(FencedAfterKill)
+    real::is_duplicate(refused_for_ms, confirm_ms) || mutant!(FencedAfterKill)
 }
 
 // Forks.
 
 pub fn trusts_chain(is_supported: Option<bool>, is_agreed: bool) -> bool {
-    plain::trusts_chain(is_supported, is_agreed) || mutant!(ForeignPromisesCount)
+    real::trusts_chain(is_supported, is_agreed) || mutant!(ForeignPromisesCount)
 }
 
 pub fn sees_conflict(differs: bool) -> bool {
-    plain::sees_conflict(differs) && !mutant!(ForkNotSeen)
+    real::sees_conflict(differs) && !mutant!(ForkNotSeen)
 }
 
 pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
     let shared = if mutant!(MemberTakenForClone) { u64::MAX } else { shared };
-    plain::is_clone(shared, common, is_in_service || mutant!(QuorumTakenForClones)) && !mutant!(CloneRaisesFork)
+    real::is_clone(shared, common, is_in_service || mutant!(QuorumTakenForClones)) && !mutant!(CloneRaisesFork)
 }
 
 // Working members.
 
 pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64) -> bool {
-    plain::stores_in_time(has_stored_no_op, overdue_ms) || mutant!(HungVoterCounts)
+    real::stores_in_time(has_stored_no_op, overdue_ms) || mutant!(HungVoterCounts)
 }
 
 // Changes of the voters.
 
 pub fn can_sign(is_reachable: bool, has_just_signed: bool) -> bool {
-    plain::can_sign(is_reachable, has_just_signed || mutant!(SignersNotAsked))
+    real::can_sign(is_reachable, has_just_signed || mutant!(SignersNotAsked))
 }
 
 pub fn is_ready_to_vote(can_sign: bool, has_passed_probe: bool) -> bool {
-    plain::is_ready_to_vote(can_sign, has_passed_probe || mutant!(DisksNotProbed))
+    real::is_ready_to_vote(can_sign, has_passed_probe || mutant!(DisksNotProbed))
 }
 
 pub fn may_promote(is_working: bool, is_ready: bool) -> bool {
-    plain::may_promote(is_working, is_ready || mutant!(PromotedWithoutSignature))
+    real::may_promote(is_working, is_ready || mutant!(PromotedWithoutSignature))
 }
 
 pub fn is_signable(voters: usize, unable: usize) -> bool {
-    plain::is_signable(voters, unable) || mutant!(PreviousQuorumIgnored)
+    real::is_signable(voters, unable) || mutant!(PreviousQuorumIgnored)
 }
 
 pub fn height_to_sign(changed: u64, reached: Vec<u64>, voters: usize) -> u64 {
-    if mutant!(OnlyNewestHeadSigned) { u64::MAX } else { plain::height_to_sign(changed, reached, voters) }
+    if mutant!(OnlyNewestHeadSigned) { u64::MAX } else { real::height_to_sign(changed, reached, voters) }
 }
 
 pub fn change_that_blocks_finalize(members: &Members) -> Option<u64> {
-    plain::change_that_blocks_finalize(members).filter(|_| !mutant!(FinalizeWhileUnsigned))
+    real::change_that_blocks_finalize(members).filter(|_| !mutant!(FinalizeWhileUnsigned))
 }
 
 pub fn may_stop(members: &Members, is_delisted: bool) -> bool {
-    plain::may_stop(members, is_delisted) || mutant!(StopWithoutProof)
+    real::may_stop(members, is_delisted) || mutant!(StopWithoutProof)
 }
 
 // Upgrades.
 
 pub fn announces_level(level: u32) -> bool {
-    plain::announces_level(level) && !mutant!(LevelNotAnnounced)
+    real::announces_level(level) && !mutant!(LevelNotAnnounced)
 }
 
 pub fn is_ready_for_level(member: &MemberVersion, level: u32) -> bool {
-    plain::is_ready_for_level(member, level) || mutant!(FinalizeTooEarly)
+    real::is_ready_for_level(member, level) || mutant!(FinalizeTooEarly)
 }

@@ -5,8 +5,8 @@
 
 use anyhow::Result;
 use raftbank_ledger::{Block, Metadata, Operation, Original, Request, Step};
-use raftbank_tests::kernel::Rng;
-use raftbank_tests::sim::{Counts, random_chain};
+use raftbank_tests::simulators::cluster::{Counts, random_chain};
+use raftbank_tests::simulators::kernel::Rng;
 use raftbank_tests::vectors::SampleLedger;
 
 use super::chain::{Chain, cents, hold, id, partial_capture, refund_of, refund_of_hold, transaction};

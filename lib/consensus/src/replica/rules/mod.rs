@@ -1,12 +1,12 @@
-//! The rules of the protocol, one small function each. Read them in `plain.rs`.
+//! The rules of the protocol, one small function each. Read them in `real.rs`.
 //!
 //! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
 
 #[cfg(any(test, feature = "mutants"))]
 mod mutants;
-mod plain;
+mod real;
 
 #[cfg(any(test, feature = "mutants"))]
 pub(super) use self::mutants::*;
 #[cfg(not(any(test, feature = "mutants")))]
-pub(super) use self::plain::*;
+pub(super) use self::real::*;

@@ -1,15 +1,15 @@
-//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
+//! Each function returns the result of its namesake in `real.rs`, unless an enabled mutant breaks the rule.
 
 use raftbank_consensus::{HardState, Index, Term};
 use raftbank_log::StoreError;
 use raftbank_mutants::mutant;
 
-use super::plain;
+use super::real;
 use crate::sled_db::Tree;
 use crate::watermark::Watermark;
 
 pub fn is_torn_tail(tree: &Tree, watermark: &Watermark, from: Index) -> Result<bool, StoreError> {
-    Ok(plain::is_torn_tail(tree, watermark, from)? || mutant!(DamageTakenForTornTail))
+    Ok(real::is_torn_tail(tree, watermark, from)? || mutant!(DamageTakenForTornTail))
 }
 
 pub fn check_end(
@@ -22,5 +22,5 @@ pub fn check_end(
     if mutant!(MarkNotChecked | DamageTakenForTornTail) {
         return Ok(());
     }
-    plain::check_end(tree, watermark, hard, last_index, last_term)
+    real::check_end(tree, watermark, hard, last_index, last_term)
 }

@@ -1,0 +1,57 @@
+//! The operator takes the verdict of one random node, as `bankctl status` would on that machine, and relies on it.
+
+use raftbank_api::{NodeReply, NodeRequest};
+use raftbank_consensus::NodeId;
+use raftbank_frontend::availability::Verdict;
+use raftbank_frontend::members::NodeView;
+
+use crate::rules::{Violation, violated};
+use crate::simulators::cluster::world::World;
+use crate::simulators::kernel::Simulation;
+
+/// The verdict must be true this long after the last fault and a payment.
+const VERDICT_US: u64 = 5_000_000;
+
+impl World {
+    pub(super) fn believe_verdict(&mut self) -> Result<(), Violation> {
+        let faults = self.kernel.rng.pick(&[0, 1, 1, 1, 2, 3]);
+        self.begin_lasting_faults(faults)?;
+        self.run_for(1_000_000)?;
+        let due_us = self.kernel.now_us + VERDICT_US;
+        let Some(leader) = self.leader() else { return Ok(()) };
+        self.pay_through(leader)?;
+        self.run_for(due_us - self.kernel.now_us)?;
+
+        let running = Vec::from_iter(self.member_machines().filter(|it| it.runs()).map(|machine| machine.id));
+        let asked = self.kernel.rng.pick(&running);
+        let verdict = self.verdict_of(asked)?;
+        self.kernel.line(format_args!("{asked:?} says {verdict:?}"));
+        let voters = self.voters();
+        // The relays of a run with relay lists may stay behind firewalls.
+        if faults == 0 && self.relay_lists.is_none() && verdict.fault_tolerance != Some((voters.len() - 1) / 2) {
+            violated!("{asked:?} raises a false alarm in a healthy cluster: {verdict:?}");
+        }
+        let Some(tolerance) = verdict.fault_tolerance else { return Ok(()) };
+        // Stopping a voter that has failed already would prove nothing.
+        let mut candidates = Vec::from_iter(voters.into_iter().filter(|node| self.truly_works(*node)));
+        let mut stopped = Vec::new();
+        while stopped.len() < tolerance && !candidates.is_empty() {
+            let node = candidates.swap_remove(self.kernel.rng.below(candidates.len() as u64) as usize);
+            self.process_gone(node);
+            stopped.push(node);
+        }
+        self.counts.verdicts_tested += 1;
+        self.require_payment(&format!("{asked:?} said {:?}, and only {stopped:?} were stopped", verdict.explanation))
+    }
+
+    fn verdict_of(&mut self, node: NodeId) -> Result<Verdict, Violation> {
+        let consensus = self.ask(node, NodeRequest::Consensus { with_log: false })?;
+        let report = self.ask(node, NodeRequest::LeaderReport)?;
+        match (consensus, report) {
+            (Some(NodeReply::Consensus(reply)), Some(NodeReply::LeaderReport(report))) => {
+                Ok(Verdict::of(&[NodeView::new(*reply, report.map(|report| *report))], &[]))
+            }
+            other => violated!("{node:?} answers a request for its status with {other:?}"),
+        }
+    }
+}
