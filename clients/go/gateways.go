@@ -160,11 +160,14 @@ func (g *gateways) checkCluster(link *link, status int, cluster string) *respons
 	return &response{status: http.StatusServiceUnavailable, retryAfter: time.Second, isFromGateway: true, reply: problem}
 }
 
-// answered makes the next call start at the gateway that has given this final response.
-func (g *gateways) answered(link *link, response *response) {
+// answered records a final response. The next call starts at its gateway, unless the current one answers too.
+func (g *gateways) answered(link *link, began time.Time, response *response) {
 	link.answeredAt.mark()
 	link.heardAt.mark()
-	g.current.Store(link)
+	// Callers that each followed their own last response would stay split between two gateways.
+	if g.current.Load().answeredAt.age() > time.Since(began) {
+		g.current.Store(link)
+	}
 	// It may be a proxy's after all.
 	if response.status == http.StatusForbidden && response.cluster == "" {
 		g.leave(link, response.reason())

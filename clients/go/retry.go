@@ -248,7 +248,7 @@ func (r *retries) reschedule(ctx context.Context, ended *attempt) bool {
 		r.stale = response
 		r.schedule.failed(slot, rejectedPause, "its answer is stale")
 	default:
-		gateways.answered(slot.link, response)
+		gateways.answered(slot.link, ended.began, response)
 		// Some rows of a batch may still be open.
 		slot.pause(0)
 		return true

@@ -28,6 +28,8 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.response_headers = ["Content-Type", "Retry-After"]
         self.strips_request_header = False
         self.blocks_reads = False
+        # The next reads get a 502 at once.
+        self.reads_to_fail = threading.Semaphore(0)
         # Of writes.
         self.replies_to_lose = 0
         self.writes = 0
@@ -72,6 +74,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if proxy.blocks_reads and self.command == "GET":
             self.send_page(403, {}, "only payments")
+            return
+        if self.command == "GET" and proxy.reads_to_fail.acquire(blocking=False):
+            self.send_error(502)
             return
         if is_write and proxy.writes_to_swallow:
             proxy.writes_to_swallow -= 1

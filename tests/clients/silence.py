@@ -32,6 +32,19 @@ class Silence(Harness):
 
         self.assert_at_some_scale(succeeds)
 
+    def test_late_response_does_not_split_the_callers_between_two_gateways(self) -> None:
+        def stays_at_the_second(timeout_s: float) -> bool:
+            left, second = self.proxy(), self.proxy()
+            left.reads_to_fail.release()
+            left.delay_s = 0.25 * timeout_s
+            forwarder = self.forwarder(left.url)
+            forwarder.gather = 2
+            self.connect(forwarder.url, second.url, timeout_s=timeout_s)
+            self.assertIsNone(self.call("read_concurrently", 2))
+            return self.pays() and not left.writes
+
+        self.assert_at_some_scale(stays_at_the_second)
+
     def test_worse_gateways_do_not_cost_a_slow_first_payment(self) -> None:
         def succeeds(timeout_s: float) -> bool:
             slow, wrong = self.proxy(), self.proxy()

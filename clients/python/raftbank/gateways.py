@@ -84,8 +84,10 @@ class Gateways:
         detail = f"{link.url} serves cluster {cluster}, but this client uses cluster {expected}"
         return Response(503, {"code": OTHER_CLUSTER, "detail": detail}, is_from_gateway=True, retry_after_s=1)
 
-    def answered(self, link: Link) -> None:
-        self.current = link
+    def answered(self, link: Link, began: float = math.inf) -> None:
+        # Callers that each followed their own last response would stay split between two gateways.
+        if self.current.answered_at < began:
+            self.current = link
         self._reported.discard(link)
         link.answered_at = link.heard_at = time.monotonic()
 

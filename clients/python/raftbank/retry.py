@@ -188,7 +188,7 @@ class Retries:
         if result.is_temporary:
             schedule.failed(link, result.summary, result.retry_after_s)
             return False
-        self._gateways.answered(link)
+        self._gateways.answered(link, attempt.began)
         if "results" in result.body:  # some rows of a batch may still be open
             schedule.pause(link)
         if result.status == 403 and not result.cluster:  # it may be a proxy's after all

@@ -156,7 +156,7 @@ export class Retries {
       this.schedule.pause(attempt.link, REJECTED_MS);
       this.gateways.leave(attempt.link, "its answer is stale");
     } else {
-      const isFinal = this.#responded(attempt.link, result);
+      const isFinal = this.#responded(attempt, result);
       const rows = rowsOf(result);
       if (isFinal) this.#abandon();
       if (isFinal) this.hooks.inspect?.(calls, result);
@@ -191,7 +191,7 @@ export class Retries {
   }
 
   /** Returns whether the response is final. */
-  #responded(link: Link, response: Response): boolean {
+  #responded({ link, startedAt }: Watched, response: Response): boolean {
     const { status, retryAfterMs } = response;
     // This gateway may be outdated, while another has answered the read or may still execute the write.
     const isDisputed = this.#stale !== undefined || [...this.#running.keys()].some((each) => each.isSent);
@@ -207,7 +207,8 @@ export class Retries {
     }
     link.answeredAt = performance.now();
     link.heardAt = link.answeredAt;
-    this.gateways.current = link;
+    // Callers that each followed their own last response would stay split between two gateways.
+    if (this.gateways.current.answeredAt < startedAt) this.gateways.current = link;
     // It may be a proxy's after all.
     if (status === 403 && !response.cluster) this.gateways.leave(link, statusLine(response));
     else link.isReported = false;

@@ -175,7 +175,7 @@ final class Retries {
   }
 
   private void deliver(Response response, Attempt attempt, List<Operation> operations) {
-    boolean isFinal = reschedule(attempt.link, response);
+    boolean isFinal = reschedule(attempt, response);
     if (isFinal) {
       abandon();
     } else if (!running.isEmpty() && !response.rows().isEmpty()) {
@@ -217,7 +217,8 @@ final class Retries {
   }
 
   /** Returns whether the response is final, so that no other gateway needs to be heard. */
-  private boolean reschedule(Link link, Response response) {
+  private boolean reschedule(Attempt attempt, Response response) {
+    Link link = attempt.link;
     // An outdated gateway may find fault with a request that another one is executing, or has answered.
     boolean isDisputed = INVALID.contains(response.status())
         && (stale != null || running.stream().anyMatch(each -> each.attempt.isSent));
@@ -234,7 +235,10 @@ final class Retries {
       gateways.leave(link, response.reason());
       return false;
     }
-    gateways.current.set(link);
+    // Callers that each followed their own last response would stay split between two gateways.
+    if (gateways.current.get().answeredAt - attempt.startedAt < 0) {
+      gateways.current.set(link);
+    }
     // It may be a proxy's after all.
     if (response.status() == 403 && response.cluster() == null) {
       gateways.leave(link, response.reason());
