@@ -13,8 +13,12 @@ const AMPLE_DECIMALS_MAX: u8 = 9;
 
 /// The caveats of a new ledger's assets and zone.
 pub fn of_ledger(assets: &[Asset], zone: Option<&str>) {
-    assets.iter().copied().for_each(of_asset);
-    zone.into_iter().for_each(of_zone);
+    for asset in assets {
+        of_asset(*asset);
+    }
+    if let Some(zone) = zone {
+        of_zone(zone);
+    }
 }
 
 /// States an asset's largest balance, with a warning if that is small.

@@ -118,7 +118,8 @@ impl Context {
             crate::output::csv::for_excel();
         }
         let named = |sockets: Vec<PathBuf>, name| if sockets.is_empty() { from_environment(name) } else { sockets };
-        let (sockets, relay_sockets) = (named(sockets, "BANKCTL_SOCKET"), named(relay_sockets, "BANKCTL_RELAY_SOCKET"));
+        let sockets = named(sockets, "BANKCTL_SOCKET");
+        let relay_sockets = named(relay_sockets, "BANKCTL_RELAY_SOCKET");
         let is_directory_named = sockets.iter().any(|path| path.is_dir());
         let sockets = sockets::expand(sockets);
         let root = Path::new("/");
@@ -147,17 +148,20 @@ impl Context {
         let mut context = self.clone();
         let Options { sockets, relay_sockets, by, timeout, .. } = line.clone();
         if !sockets.is_empty() {
-            let (by, timeout) = (self.by.clone(), Some(self.node.timeout()));
+            let by = self.by.clone();
+            let timeout = Some(self.node.timeout());
             context = Self { out: self.out, ..Self::new(Options { by, timeout, excel: false, ..line }) };
         } else if !relay_sockets.is_empty() {
             context.relay = RelayClient::of_any(relay_sockets, self.timeout);
             context.is_relay_named = true;
         }
         if let Some(by) = by {
-            (context.node, context.by) = (context.node.on_behalf_of(&by), Some(by));
+            context.node = context.node.on_behalf_of(&by);
+            context.by = Some(by);
         }
         if let Some(timeout) = timeout {
-            (context.node, context.relay) = (context.node.within(timeout), context.relay.within(timeout));
+            context.node = context.node.within(timeout);
+            context.relay = context.relay.within(timeout);
             context.timeout = timeout;
             context.has_default_timeout = false;
         }
@@ -237,7 +241,8 @@ impl Context {
 
     /// Awaits a response from the node. If it is slow, a terminal shows a spinner with the time left.
     pub async fn answer<T>(&self, answer: impl Future<Output = T>) -> T {
-        let (started, mut answer) = (Instant::now(), pin!(answer));
+        let started = Instant::now();
+        let mut answer = pin!(answer);
         if let Ok(answer) = timeout(SPINNER_DELAY, &mut answer).await {
             return answer;
         }

@@ -187,7 +187,8 @@ mod tests {
         for start in ["", "change ", "a+b+"] {
             std::fs::write(&path, start.to_owned() + &"ä".repeat(1_500_000)).expect("written");
             let message = keys(&path).expect_err("no keys").message;
-            assert!(message.len() < 1_000 && message.contains("base64"), "{} bytes", message.len());
+            assert!(message.len() < 1_000, "{} bytes", message.len());
+            assert!(message.contains("base64"), "{} bytes", message.len());
         }
     }
 

@@ -106,7 +106,8 @@ pub fn transfers(file: &[u8], flags: &[&str]) -> Option<Vec<[String; 6]>> {
     let mut file = payment_file::PaymentFile::read(file, &verbs::batch::SCHEMA, &args, Some("prefix")).ok()?;
     let cells = |row: Result<payment_file::Row, Failure>| {
         let row = row.expect("it was checked");
-        let (id, date) = (row.id.expect("a batch has ids"), row.date.map(|day| day.to_string()));
+        let id = row.id.expect("a batch has ids");
+        let date = row.date.map(|day| day.to_string());
         [id.to_string(), row.from.to_string(), row.to.to_string(), row.number, row.memo, date.unwrap_or_default()]
     };
     Some(file.rows().expect("it is in memory").map(cells).collect())

@@ -39,7 +39,7 @@ pub fn sockets(context: &Context) -> Vec<PathBuf> {
 impl Survey {
     /// Fails with the first socket's error if no node responds within `limit`.
     pub async fn take(sockets: &[PathBuf], limit: Duration) -> Result<Self, ApiError> {
-        let clients = Vec::from_iter(sockets.iter().map(|socket| NodeClient::of_any_cluster(socket, limit)));
+        let clients: Vec<_> = sockets.iter().map(|socket| NodeClient::of_any_cluster(socket, limit)).collect();
         let mut responses = ask_all(&clients).await?;
         let silent = (0..sockets.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
         let stopped = stopped_nodes(silent.map(|at| sockets[at].clone()).collect()).await;
@@ -47,7 +47,7 @@ impl Survey {
         let has_strangers = responses.iter().any(|(_, node)| node.status.cluster_id != cluster);
         responses.retain(|(_, node)| node.status.cluster_id == cluster);
         let clients = responses.iter().map(|(at, _)| clients[*at].clone()).collect();
-        let nodes = Vec::from_iter(responses.into_iter().map(|(_, node)| node));
+        let nodes: Vec<_> = responses.into_iter().map(|(_, node)| node).collect();
         Ok(Self { verdict: Verdict::of(&nodes, &stopped), nodes, clients, has_strangers })
     }
 

@@ -190,13 +190,15 @@ mod tests {
     #[test]
     fn help_has_examples() {
         let help = Args::command().render_long_help().to_string();
-        assert!(help.contains("Examples:") && help.contains("--join"), "{help}");
+        assert!(help.contains("Examples:"), "{help}");
+        assert!(help.contains("--join"), "{help}");
     }
 
     #[test]
     fn actions_exclude_each_other() {
         let args = Args::try_parse_from(["raftbankd", "--init", "--join", "f"]).expect("the one pair");
-        assert!(args.init && args.join.is_some());
+        assert!(args.init);
+        assert!(args.join.is_some());
         for other in [&["--check-config"][..], &["--verify", "d"], &["--import", "f"], &["--dump", "d"], &["--key"]] {
             let line = ["raftbankd", "--init"].into_iter().chain(other.iter().copied());
             assert!(Args::try_parse_from(line).is_err(), "{other:?}");

@@ -22,7 +22,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         output::line(migrate::run(args, old)?)?;
         return Ok(0);
     }
-    args.import.iter().try_for_each(|export| migrate::refuse_export(export))?;
+    if let Some(export) = &args.import {
+        migrate::refuse_export(export)?;
+    }
     for dir in args.verify.iter().chain(&args.dump) {
         migrate::refuse_directory(dir, &args.config)?;
         staging::refuse_unfinished_refound(dir)?;
@@ -140,7 +142,8 @@ fn check_hashing() -> Result<(), Failure> {
 }
 
 fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<u8, Failure> {
-    let (dir, node) = (config.node.data_dir.display(), &config.node.id);
+    let dir = config.node.data_dir.display();
+    let node = &config.node.id;
     output::line(format_args!(
         "Created the data directory {dir} for node {node} of \"{}\", cluster {}",
         genesis.name, genesis.cluster_id

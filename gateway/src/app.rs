@@ -127,7 +127,7 @@ impl App {
     pub async fn verdict(&self, responses: &[(usize, NodeView)]) -> Verdict {
         let silent = (0..self.nodes.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
         let stopped = stopped_nodes(silent.map(|at| self.nodes[at].0.clone()).collect()).await;
-        let mut nodes = Vec::from_iter(responses.iter().map(|(_, node)| node.clone()));
+        let mut nodes: Vec<_> = responses.iter().map(|(_, node)| node.clone()).collect();
         nodes.retain(|node| self.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id));
         Verdict::of(&nodes, &stopped)
     }

@@ -63,7 +63,8 @@ impl KnownAssets {
                 cached.accounts.clear();
             }
             cached.accounts.extend(facts.accounts.iter().map(|(name, asset)| (name.clone(), *asset)));
-            (cached.level, cached.assets) = (cached.level.max(facts.level), facts.assets.clone());
+            cached.level = cached.level.max(facts.level);
+            cached.assets = facts.assets.clone();
         }
         facts.accounts.extend(known);
         Ok(facts)

@@ -61,13 +61,16 @@ impl Metrics {
         let mut registry = Registry::default();
         let buckets: fn() -> Histogram = || Histogram::new(BUCKETS);
         let latencies = Family::new_with_constructor(buckets);
-        let (responses, batched) = (Family::<Outcome, Counter>::default(), Family::<Outcome, Counter>::default());
+        let responses = Family::<Outcome, Counter>::default();
+        let batched = Family::<Outcome, Counter>::default();
         // Export zeros from the start: `rate()` misses the first increment of a new series.
         for outcome in OUTCOMES {
             drop(responses.get_or_create(&[("outcome", outcome)]));
             drop(batched.get_or_create(&[("outcome", outcome)]));
         }
-        let (connections, streams, certificate) = (Gauge::default(), Gauge::default(), Gauge::default());
+        let connections = Gauge::default();
+        let streams = Gauge::default();
+        let certificate = Gauge::default();
         let about = "HTTP request latency";
         registry.register_with_unit("raftbank_http_request_duration", about, Unit::Seconds, latencies.clone());
         registry.register("raftbank_http_answers", "HTTP responses by outcome", responses.clone());

@@ -64,7 +64,8 @@ impl Problem {
     /// Creates a problem, shortening an overlong `detail`.
     pub fn new(status: StatusCode, code: &str, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or_default();
-        let (code, detail) = (code.to_owned(), shortened(detail.into(), DETAIL_CHARS_MAX));
+        let code = code.to_owned();
+        let detail = shortened(detail.into(), DETAIL_CHARS_MAX);
         Self {
             status: status.as_u16(),
             title,
@@ -126,14 +127,17 @@ impl Problem {
     #[must_use]
     pub fn of_dry_run(self) -> Self {
         let is_recorded = self.duplicate == Some(true);
-        let (height, index) = (self.height.filter(|_| is_recorded), self.index.filter(|_| is_recorded));
+        let height = self.height.filter(|_| is_recorded);
+        let index = self.index.filter(|_| is_recorded);
         Self { height, index, dry_run: Some(true), ..self }
     }
 
     /// A refusal that is recorded in the chain.
     pub fn refused(code: &str, message: &str, written: &Written) -> Self {
         let Written { height, index, duplicate, .. } = *written;
-        let (height, index, duplicate) = (Some(height), Some(index), Some(duplicate));
+        let height = Some(height);
+        let index = Some(index);
+        let duplicate = Some(duplicate);
         Self { height, index, duplicate, ..Self::new(of_refusal(code), code, message) }
     }
 

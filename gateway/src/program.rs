@@ -206,7 +206,8 @@ impl Gateway {
 
     /// Polls the tokens file, feeds the supervisor's watchdog, and reports dropped log lines.
     async fn poll_tokens(&self) {
-        let (mut ticks, mut watchdog) = (interval(TOKENS_POLL_INTERVAL), Watchdog::from_env());
+        let mut ticks = interval(TOKENS_POLL_INTERVAL);
+        let mut watchdog = Watchdog::from_env();
         loop {
             ticks.tick().await;
             watchdog.feed();

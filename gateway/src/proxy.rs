@@ -26,7 +26,9 @@ pub fn is_https(http: &Http, version: Version, headers: &HeaderMap) -> bool {
         let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
         values.collect::<Vec<_>>().join(",").to_ascii_lowercase()
     };
-    let (origin, proto, forwarded) = (text(ORIGIN.as_str()), text("x-forwarded-proto"), text(FORWARDED.as_str()));
+    let origin = text(ORIGIN.as_str());
+    let proto = text("x-forwarded-proto");
+    let forwarded = text(FORWARDED.as_str());
     let schemes =
         (origin.split_once("://").map(|(scheme, _)| scheme).into_iter()).chain(proto.split(',').map(str::trim)).chain(
             forwarded.split([',', ';']).filter_map(|pair| Some(pair.trim().strip_prefix("proto=")?.trim_matches('"'))),
@@ -51,7 +53,8 @@ mod tests {
 
     #[test]
     fn proxies_and_their_scheme_are_recognised() {
-        let (old, new) = (Version::HTTP_10, Version::HTTP_11);
+        let old = Version::HTTP_10;
+        let new = Version::HTTP_11;
         for (version, lines, proxied, https) in [
             (new, "", false, false),
             (old, "", false, false),
@@ -70,7 +73,8 @@ mod tests {
                 let (name, value) = line.split_once(": ").expect("a header");
                 (HeaderName::from_static(name), HeaderValue::from_static(value))
             };
-            let (http, headers) = (Http::default(), lines.lines().map(header).collect());
+            let http = Http::default();
+            let headers = lines.lines().map(header).collect();
             assert_eq!(
                 (is_proxied(&http, version, &headers), is_https(&http, version, &headers)),
                 (proxied, https),

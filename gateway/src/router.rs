@@ -67,7 +67,8 @@ impl Routes {
     }
 
     async fn respond_unlogged(&self, mut request: Request, peer: IpAddr) -> Response {
-        let (start, verb) = (Instant::now(), self.operation_ids.find(request.method(), request.uri().path()));
+        let start = Instant::now();
+        let verb = self.operation_ids.find(request.method(), request.uri().path());
         request.extensions_mut().insert(Peer(peer));
         let follower = &self.app.token_follower;
         let secret = if follower.is_current() { None } else { secret_of(&request) };

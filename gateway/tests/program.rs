@@ -8,7 +8,8 @@ use std::process::Command;
 
 /// Exit code, output and messages, with these further lines in `[http]`.
 fn run(dir: &Path, http: &str, arguments: &str) -> (i32, String, String) {
-    let (config, tokens) = (dir.join("httpd.toml"), dir.join("tokens.toml"));
+    let config = dir.join("httpd.toml");
+    let tokens = dir.join("tokens.toml");
     fs::write(&config, format!("[http]\ntokens = {tokens:?}\n{http}\n")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftbank-httpd"));
     let output = command.arg("--config").arg(config).args(arguments.split(' ')).output().unwrap();
@@ -24,7 +25,8 @@ fn secret_is_printed_once_and_not_stored() {
     assert_eq!((code, secret.lines().count()), (0, 1));
     let file = dir.path().join("tokens.toml");
     for text in [token("list").1, fs::read_to_string(&file).unwrap()] {
-        assert!(text.contains("shop") && !text.contains(secret.trim()), "{text}");
+        assert!(text.contains("shop"), "{text}");
+        assert!(!text.contains(secret.trim()), "{text}");
     }
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o007, 0);
     assert_eq!(token("add till --role pay --ids shop:till:").0, 2, "no prefix begins another");
@@ -41,7 +43,8 @@ fn invalid_configuration_is_refused_with_its_reason() {
         ("lisen = \"127.0.0.1:1\"", "lisen"),
     ] {
         let (code, _, messages) = run(dir.path(), http, "--check-config");
-        assert!(code == 2 && messages.contains(reason), "{http}: {code} {messages}");
+        assert_eq!(code, 2, "{http}: {code} {messages}");
+        assert!(messages.contains(reason), "{http}: {code} {messages}");
     }
 }
 
@@ -49,7 +52,8 @@ fn invalid_configuration_is_refused_with_its_reason() {
 fn public_url_without_https_loads_with_a_warning() {
     let dir = tempfile::tempdir().unwrap();
     let (code, _, messages) = run(dir.path(), "public_url = \"http://bank.example\"", "--check-config");
-    assert!(code == 0 && messages.contains("warning: http.public_url is plain HTTP"), "{code} {messages}");
+    assert_eq!(code, 0, "{code} {messages}");
+    assert!(messages.contains("warning: http.public_url is plain HTTP"), "{code} {messages}");
 }
 
 #[test]
@@ -61,10 +65,12 @@ fn unknown_key_fails_list_and_check_config_with_its_line() {
     fs::write(&file, fs::read_to_string(&file).unwrap().replace("accounts =", "account =")).unwrap();
     for command in ["token list", "--check-config"] {
         let (code, _, messages) = run(command);
-        assert!(code == 2 && messages.contains("line 7: unknown key `account`"), "{command}: {code} {messages}");
+        assert_eq!(code, 2, "{command}: {code} {messages}");
+        assert!(messages.contains("line 7: unknown key `account`"), "{command}: {code} {messages}");
     }
     let table = run("token list").1;
-    assert!(table.contains("till   (invalid)") && table.contains("other  read"), "{table}");
+    assert!(table.contains("till   (invalid)"), "{table}");
+    assert!(table.contains("other  read"), "{table}");
     assert_eq!([run("token revoke till").0, run("token list").0, run("--check-config").0], [0, 0, 0]);
 }
 
@@ -83,7 +89,8 @@ fn option_that_would_be_ignored_is_refused_before_anything_is_written() {
         ("token renew x --end-old --expires 1d", "--expires"),
     ] {
         let (code, _, messages) = run(dir.path(), "", arguments);
-        assert!(code == 2 && messages.contains(reason), "{arguments}: {code} {messages}");
+        assert_eq!(code, 2, "{arguments}: {code} {messages}");
+        assert!(messages.contains(reason), "{arguments}: {code} {messages}");
     }
     assert!(!dir.path().join("tokens.toml").exists());
 }

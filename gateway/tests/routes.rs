@@ -63,21 +63,23 @@ async fn responses_are_counted_by_operation_and_outcome() {
     ] {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }
-    assert!(text.ends_with("# EOF\n") && !text.contains("alice"), "{text}");
+    assert!(text.ends_with("# EOF\n"), "{text}");
+    assert!(!text.contains("alice"), "{text}");
 }
 
 #[tokio::test]
 async fn every_path_is_attributed_to_the_route_that_axum_chooses() {
     let (_, description) = api::routes().split_for_parts();
-    let (ids, paths) = (OperationIds::of(&description), &description.paths.paths);
+    let ids = OperationIds::of(&description);
+    let paths = &description.paths.paths;
     let echo = any(async |matched: MatchedPath| matched.as_str().to_owned());
     let mut router: Router = paths.keys().fold(Router::new(), |router, path| router.route(path, echo.clone()));
-    let words = BTreeSet::from_iter(paths.keys().flat_map(|path| path.split('/')));
+    let words: BTreeSet<_> = paths.keys().flat_map(|path| path.split('/')).collect();
     let mut found = 0;
     for template in paths.keys() {
         for word in words.iter().filter(|word| !word.starts_with('{')).chain(&["a%2Fb", "~.", "a/b"]) {
             let segments = template.split('/').map(|segment| if segment.starts_with('{') { *word } else { segment });
-            let path = Vec::from_iter(segments).join("/");
+            let path = segments.collect::<Vec<_>>().join("/");
             for path in [format!("{path}/"), format!("{path}x"), path] {
                 let response = router.call(Request::get(&path).body(Body::empty()).unwrap()).await.unwrap();
                 let matched = to_bytes(response.into_body(), 1 << 10).await.unwrap();

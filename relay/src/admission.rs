@@ -83,7 +83,8 @@ impl Admission {
         let roster = self.cluster.as_ref().map_or(&hello.roster, |cluster| &cluster.roster);
         let member = roster.members.iter().find(|member| member.number == hello.number && member.key == *key);
         member.cloned().ok_or_else(|| {
-            let (known, reported) = (roster.version, hello.roster.version);
+            let known = roster.version;
+            let reported = hello.roster.version;
             let message = if known < reported {
                 RelayProblem::StaleMembers.message(&format!(
                     "its member list (version {known}) is older than this node's (version {reported}) and does not include this node"

@@ -49,7 +49,8 @@ mod tests {
     fn the_command_line_is_consistent() {
         Args::command().debug_assert();
         let help = Args::command().render_long_help().to_string();
-        assert!(help.contains("Examples:") && help.contains("--check-config"), "{help}");
+        assert!(help.contains("Examples:"), "{help}");
+        assert!(help.contains("--check-config"), "{help}");
         let error = Args::try_parse_from(["raftbank-relayd", "--bogus"]).expect_err("unknown flag");
         assert_eq!(error.exit_code(), 2);
     }

@@ -163,7 +163,8 @@ mod tests {
         ];
         for (text, word) in cases {
             let message = read(&text, &[]).unwrap_err();
-            assert!(message.contains("relayd.toml") && message.contains(word), "{message}");
+            assert!(message.contains("relayd.toml"), "{message}");
+            assert!(message.contains(word), "{message}");
         }
     }
 

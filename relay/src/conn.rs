@@ -63,7 +63,9 @@ impl Handshakes {
         let mut tasks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         tasks.insert(number, task);
         while tasks.len() > HANDSHAKES_MAX {
-            tasks.pop_first().into_iter().for_each(|(_, oldest)| oldest.abort());
+            if let Some((_, oldest)) = tasks.pop_first() {
+                oldest.abort();
+            }
         }
     }
 
@@ -75,7 +77,8 @@ impl Handshakes {
 
 /// Accepts nodes that know the secret. Never returns.
 pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
-    let (handshakes, secret) = (Arc::new(Handshakes::default()), Arc::new(secret));
+    let handshakes = Arc::new(Handshakes::default());
+    let secret = Arc::new(secret);
     for number in 0_u64.. {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -85,7 +88,9 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
                 continue;
             }
         };
-        let (hub, secret, pending) = (Arc::clone(&hub), Arc::clone(&secret), Arc::clone(&handshakes));
+        let hub = Arc::clone(&hub);
+        let secret = Arc::clone(&secret);
+        let pending = Arc::clone(&handshakes);
         // The runtime is single-threaded: the task cannot start before the next `await` here, so it is inserted first.
         let task = tokio::spawn(async move {
             if let Err(error) = stream.set_nodelay(true) {
@@ -132,7 +137,8 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applic
             return close_with(stream, applicant, refusal.into()).await;
         }
     };
-    let (software, incarnation) = (&applicant.hello.software, applicant.hello.incarnation);
+    let software = &applicant.hello.software;
+    let incarnation = applicant.hello.incarnation;
     let node = applicant.hello.node.clone();
     tracing::info!(?software, incarnation = format_args!("{incarnation:016x}"), "{node} connected from {peer}");
     let reason = forward(hub, &session, stream, applicant).await;

@@ -156,7 +156,8 @@ impl World {
             assert!(!self.router.disconnect(member, wrong), "another session cannot be ended");
         } else {
             assert!(self.router.disconnect(member, session));
-            assert!(queue.is_closed() && queue.is_empty());
+            assert!(queue.is_closed());
+            assert!(queue.is_empty());
             *slot = None;
         }
     }
@@ -189,7 +190,8 @@ impl World {
         let before = self.shown();
         match self.router.link_faults(command, self.now) {
             Ok(link) => {
-                assert!((0.0..=100.0).contains(&link.loss_percent) && link.delay_ms.0 <= link.delay_ms.1);
+                assert!((0.0..=100.0).contains(&link.loss_percent));
+                assert!(link.delay_ms.0 <= link.delay_ms.1);
                 assert!(link.cuts.len() <= self.members.len() * (self.members.len() - 1));
             }
             Err(error) => {
@@ -200,7 +202,8 @@ impl World {
     }
 
     fn greet(&mut self, program: &mut Program<'_>) {
-        let (number, key) = (u16::from(program.byte() % 6), [program.byte() % 6; 32]);
+        let number = u16::from(program.byte() % 6);
+        let key = [program.byte() % 6; 32];
         let hello = Hello {
             cluster_id: [program.byte() % 2; 32],
             number,
@@ -223,7 +226,8 @@ impl World {
         if program.byte() == 0 {
             self.admission.forget(number);
         }
-        let (now, was) = (self.admission.cluster(), before.as_ref());
+        let now = self.admission.cluster();
+        let was = before.as_ref();
         assert!(
             was.is_none() || now.is_some() && (now == was || now.map(version) > was.map(version)),
             "the version of the member list only increases"
@@ -269,7 +273,8 @@ impl World {
                 bytes += frame.wire_bytes();
                 let from = frame.tag();
                 if from != control::TAG {
-                    assert!(usize::from(from) <= self.members.len() && from != to, "from {from} to {to}");
+                    assert!(usize::from(from) <= self.members.len(), "from {from} to {to}");
+                    assert!(from != to, "from {from} to {to}");
                     assert!(!apart(from, to), "no blocked message is queued");
                 }
                 true
@@ -313,7 +318,8 @@ fn link_command(program: &mut Program<'_>) -> LinkCommand {
         },
         3 => LinkCommand::Restore { a: program.name(), b: program.name() },
         4 => {
-            let (min_ms, max_ms) = (program.short() % 700, program.short());
+            let min_ms = program.short() % 700;
+            let max_ms = program.short();
             LinkCommand::Delay { min_ms, max_ms, for_ms: program.until() }
         }
         5 => {

@@ -47,7 +47,8 @@ proptest! {
             }
             Err(error) => {
                 let error = error.to_string();
-                prop_assert!(error.contains("relayd.toml") && !error.contains('\n'), "{}", error);
+                prop_assert!(error.contains("relayd.toml"), "{}", error);
+                prop_assert!(!error.contains('\n'), "{}", error);
             }
         }
     }

@@ -20,7 +20,8 @@ pub struct Refusals(VecDeque<(RefusedNode, Instant)>);
 impl Refusals {
     /// Records a refusal.
     pub fn add(&mut self, node: &str, refusal: &Refusal, now: Instant) {
-        let (node, code) = (printable(node, NODE_BYTES_MAX), refusal.code);
+        let node = printable(node, NODE_BYTES_MAX);
+        let code = refusal.code;
         let known = self.0.iter().position(|(entry, _)| entry.node == node && entry.refused.code == code);
         let times = known.and_then(|at| self.0.remove(at)).map_or(0, |(entry, _)| entry.times) + 1;
         if self.0.len() >= KEPT_MAX {
@@ -62,7 +63,8 @@ mod tests {
 
     #[test]
     fn repeats_are_counted_and_entries_are_bounded() {
-        let (now, mut refusals) = (Instant::now(), Refusals::default());
+        let now = Instant::now();
+        let mut refusals = Refusals::default();
         for _ in 0..3 {
             refusals.add("n1", &refusal("other_cluster"), now);
         }

@@ -91,7 +91,8 @@ async fn serve(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fa
         // The receiver is gone if the relay is already stopping.
         let _ = signal_sender.blocking_send(signal);
     })?;
-    let (secret, dir) = (secret::load(&config.relay.secret)?, &config.relay.data_dir);
+    let secret = secret::load(&config.relay.secret)?;
+    let dir = &config.relay.data_dir;
     std::fs::create_dir_all(dir).map_err(|source| Failure::of_setting("relay.data_dir", dir, source))?;
     let cluster = data_dir::read(dir).unwrap_or_else(|error| {
         tracing::warn!("cannot read the member list in {}: {error}; relearning it from the nodes", dir.display());

@@ -43,7 +43,8 @@ fn hledger(ctl: &Ctl, journal: &str, before: &str) -> Result<Option<Balances>> {
         .context("hledger is there")?;
     Ok(Some(balances(table.lines().filter_map(|line| {
         let cells: Vec<&str> = line.split_whitespace().collect();
-        let (number, name) = (cells.first()?, cells.last()?);
+        let number = cells.first()?;
+        let name = cells.last()?;
         let code = if cells.len() > 2 { cells[1].trim_matches('"') } else { "" };
         Some(((*name).to_owned(), (*number).to_owned(), code.to_owned()))
     }))))

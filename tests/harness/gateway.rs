@@ -144,7 +144,9 @@ impl Gateway {
         if !token.is_empty() {
             head += &format!("authorization: Bearer {token}\r\n");
         }
-        headers.iter().for_each(|(name, value)| head += &format!("{name}: {value}\r\n"));
+        for (name, value) in headers {
+            head += &format!("{name}: {value}\r\n");
+        }
         stream.write_all(format!("{head}\r\n{body}").as_bytes())?;
         let mut response = String::new();
         stream.read_to_string(&mut response)?;

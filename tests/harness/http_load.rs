@@ -64,11 +64,15 @@ pub async fn run(load: HttpLoad) -> Result<Value> {
         rows.iter().filter(|row| row["balance"].as_str().is_some_and(|balance| !balance.starts_with(['-', '0'])));
     let names: Vec<String> = names.filter_map(|row| Some(row["account"].as_str()?.to_owned())).collect();
     ensure!(names.len() > 1, "two accounts with money are needed");
-    let (begun, run) = (Instant::now() + WARM_UP, format!("{:016x}", rand::random::<u64>()));
+    let begun = Instant::now() + WARM_UP;
+    let run = format!("{:016x}", rand::random::<u64>());
     let until = begun + Duration::from_secs(load.seconds);
-    let (mut tasks, arrivals) = (Vec::new(), load.rate.map(|rate| arrivals(rate, until)));
+    let mut tasks = Vec::new();
+    let arrivals = load.rate.map(|rate| arrivals(rate, until));
     for number in 0..load.clients {
-        let (load, names, run) = (load.clone(), names.clone(), format!("{run}:{number}"));
+        let load = load.clone();
+        let names = names.clone();
+        let run = format!("{run}:{number}");
         let arrivals = arrivals.clone();
         tasks.push(tokio::spawn(async move { pay(&load, &names, &run, arrivals, begun..until).await }));
     }
@@ -90,7 +94,8 @@ async fn pay(
     arrivals: Option<Arrivals>,
     counted: Range<Instant>,
 ) -> Result<Vec<Duration>> {
-    let (mut client, mut times) = (Client::connect(load).await?, Vec::new());
+    let mut client = Client::connect(load).await?;
+    let mut times = Vec::new();
     // The generator shares the CPUs with the cluster, so it allocates nothing per row.
     let mut body = String::new();
     let end_row = |body: &mut String| {
@@ -151,7 +156,9 @@ impl Client {
     async fn send(&mut self, what: &str, header: &str, body: &str) -> Result<(u16, String)> {
         let request = format!("{what}{}{header}content-length: {}\r\n\r\n{body}", self.head, body.len());
         self.stream.write_all(request.as_bytes()).await?;
-        let (mut line, mut status, mut length) = (String::new(), None, 0);
+        let mut line = String::new();
+        let mut status = None;
+        let mut length = 0;
         loop {
             line.clear();
             ensure!(self.stream.read_line(&mut line).await? > 0, "the gateway has closed the connection");

@@ -187,7 +187,8 @@ async fn main() -> Result<ExitCode> {
         Suite::Sim(arguments) => simulate::<simulators::cluster::World>(arguments, true),
         Suite::Mutants { only, seeds, list } => run_mutants(&only, seeds, list)?,
         Suite::Torture { engine, minutes, seed, round_seconds } => {
-            let (time, round) = (Duration::from_secs(60 * minutes), Duration::from_secs(round_seconds));
+            let time = Duration::from_secs(60 * minutes);
+            let round = Duration::from_secs(round_seconds);
             print!("{}", torture::run(torture::Options { engine, time, round, seed }).await?);
             true
         }
@@ -250,15 +251,23 @@ fn simulate<S: Simulation>(SimArgs { engine, seeds, first, trace, .. }: SimArgs,
     let traced = if seeds == 1 { Some(first) } else { failures.first().map(|failure| failure.seed) };
     match traced.filter(|_| trace || seeds == 1).map(|seed| run_seed::<S>(engine, seed, trace)) {
         Some(Ok(run)) => {
-            run.trace.iter().for_each(|line| println!("{line}"));
+            for line in &run.trace {
+                println!("{line}");
+            }
             println!("seed {first}: trace hash {:016x}", run.trace_hash);
         }
-        Some(Err(failure)) => failure.trace.iter().for_each(|line| println!("{line}")),
+        Some(Err(failure)) => {
+            for line in &failure.trace {
+                println!("{line}");
+            }
+        }
         None => {}
     }
     if !failures.is_empty() {
-        failures.iter().for_each(|failure| println!("FAILED {failure}"));
-        let failed = Vec::from_iter(failures.iter().map(|failure| failure.seed.to_string()));
+        for failure in &failures {
+            println!("FAILED {failure}");
+        }
+        let failed: Vec<_> = failures.iter().map(|failure| failure.seed.to_string()).collect();
         println!("FAILED: {} --engine {engine}: {} of {seeds} seeds: {}", S::NAME, failed.len(), failed.join(" "));
         return false;
     }

@@ -113,7 +113,8 @@ pub async fn run(options: Options) -> Result<PowerCutReport> {
     for node in 0..NODES {
         cluster.start_node(node)?;
     }
-    let (mut report, mut recorded) = (PowerCutReport::default(), History::default());
+    let mut report = PowerCutReport::default();
+    let mut recorded = History::default();
     for cut in 0..options.cuts {
         let begun = Instant::now();
         cluster.leader().await?;

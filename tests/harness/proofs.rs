@@ -20,7 +20,9 @@ fn time(mut work: impl FnMut()) -> Duration {
     let mut runs = 1_u32;
     loop {
         let begun = Instant::now();
-        (0..runs).for_each(|_| work());
+        for _ in 0..runs {
+            work();
+        }
         let took = begun.elapsed();
         if took >= Duration::from_millis(200) {
             return took / runs;
@@ -39,7 +41,8 @@ fn sha256() -> Duration {
     let bulk = time(|| {
         black_box(Hash::of(&[&block]));
     });
-    let (left, right) = (Hash([1; 32]), Hash([2; 32]));
+    let left = Hash([1; 32]);
+    let right = Hash([2; 32]);
     let node = time(|| {
         black_box(merkle::node_hash(black_box(&left), &right));
     });
@@ -76,7 +79,8 @@ fn proofs() -> Result<()> {
     let size = ledger.blocks.len();
     let keys: Keys = ledger.keys()?;
     let text = ledger.head(size).text();
-    let (signer, public) = (&ledger.signers[0], ledger.signers[0].verifier());
+    let signer = &ledger.signers[0];
+    let public = ledger.signers[0].verifier();
     let signature = signer.sign(&text, 0);
     println!("\nsign a checkpoint                   {:>10}", micros(time(|| drop(black_box(signer.sign(&text, 0))))));
     println!("verify a signature                  {:>10}", micros(time(|| assert!(public.verify(&text, &signature)))));
@@ -93,7 +97,8 @@ fn proofs() -> Result<()> {
         verifier.push(block)?;
     }
     let took = begun.elapsed().as_secs_f64();
-    let (blocks, requests) = (verifier.blocks() as f64, verifier.transactions() as f64);
+    let blocks = verifier.blocks() as f64;
+    let requests = verifier.transactions() as f64;
     println!(
         "verify a small chain in memory      {:>10.0} blocks/s {:>10.0} requests/s",
         blocks / took,

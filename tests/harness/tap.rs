@@ -35,10 +35,13 @@ impl Tap {
             quorum_checks: Arc::default(),
             claimed_height: Arc::default(),
         };
-        let (listener, node, shared) = (UnixListener::bind(&tap.socket)?, node.to_owned(), tap.clone());
+        let listener = UnixListener::bind(&tap.socket)?;
+        let node = node.to_owned();
+        let shared = tap.clone();
         thread::spawn(move || {
             for client in listener.incoming().map_while(Result::ok) {
-                let (tap, node) = (shared.clone(), node.clone());
+                let tap = shared.clone();
+                let node = node.clone();
                 thread::spawn(move || tap.serve(client, UnixStream::connect(node)?));
             }
         });
@@ -76,7 +79,8 @@ impl Tap {
 
     fn serve(&self, client: UnixStream, node: UnixStream) -> io::Result<()> {
         let to_client = Arc::new(Mutex::new(client.try_clone()?));
-        let (from_node, replies) = (node.try_clone()?, Arc::clone(&to_client));
+        let from_node = node.try_clone()?;
+        let replies = Arc::clone(&to_client);
         thread::spawn(move || {
             while read_frame(&from_node).and_then(|frame| write_frame(&lock(&replies), &frame)).is_ok() {}
             lock(&replies).shutdown(Shutdown::Both)

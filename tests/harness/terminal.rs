@@ -29,7 +29,7 @@ impl Terminal {
     /// Like [`Terminal::start`], in a window of this size.
     pub fn start_sized(command: &Command, columns: usize, rows: usize) -> Result<Self> {
         let words = [command.get_program()].into_iter().chain(command.get_args());
-        let line = Vec::from_iter(words.map(|word| format!("'{}'", word.display()))).join(" ");
+        let line = words.map(|word| format!("'{}'", word.display())).collect::<Vec<_>>().join(" ");
         let mut script = Command::new("script");
         let line = format!("stty cols {columns} rows {rows}; exec {line}");
         script.args(["--quiet", "--return", "--command", &line, "/dev/null"]);

@@ -33,9 +33,11 @@ fn help_groups_every_command_and_fits_80_columns() {
     let help = help::command().term_width(80).render_long_help().to_string();
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/bankctl.md"));
     let page = page.expect("the command reference");
-    let (mut groups, mut section) = (GROUPS.iter().peekable(), "");
+    let mut groups = GROUPS.iter().peekable();
+    let mut section = "";
     for verb in command().get_subcommands() {
-        let (name, names) = (verb.get_name(), verb.get_name_and_visible_aliases());
+        let name = verb.get_name();
+        let names = verb.get_name_and_visible_aliases();
         if let Some((title, _)) = groups.next_if(|(_, first)| *first == name) {
             assert!(help.contains(&format!("\n\n{title}:\n  {name} ")), "{title}: {help}");
             let (_, rest) = page.split_once(&format!("\n## {title}\n")).expect(title);
@@ -95,7 +97,8 @@ fn misspelt_option_creates_nothing_and_selects_no_prefix() {
         ("get --list", "--all"),
     ] {
         let error = parse(&format!("{line} {word}")).expect_err(line);
-        assert!(error.contains("unknown option --") && error.contains("as in: -- --"), "{error}");
+        assert!(error.contains("unknown option --"), "{error}");
+        assert!(error.contains("as in: -- --"), "{error}");
         parse(&format!("{line} -- {word}")).expect(line);
         parse(&format!("{line} {}", &word[1..].replace("-h", "-x"))).expect("one hyphen is as released");
     }
@@ -138,7 +141,8 @@ fn unknown_command_leads_nowhere_harmful() {
         ("debug-it", "--help lists the commands"),
     ] {
         let error = parse(&format!("{word} alice")).expect_err(word);
-        assert!(error.contains(advice) && !error.contains("debit"), "{error}");
+        assert!(error.contains(advice), "{error}");
+        assert!(!error.contains("debit"), "{error}");
     }
 }
 
@@ -154,7 +158,8 @@ fn json_flag_is_the_json_format() {
 #[test]
 fn turnover_suggests_only_days() {
     let error = parse("turnover a --from 30.11").expect_err("malformed");
-    assert!(error.contains("expected a date such as 2026-11-30, today or yesterday") && !error.contains("18:00"));
+    assert!(error.contains("expected a date such as 2026-11-30, today or yesterday"));
+    assert!(!error.contains("18:00"));
     for day in ["2026-11-30", "today", "yesterday"] {
         assert!(meaning(&format!("turnover a --from {day}")).contains("in_utc: Day("), "{day}");
     }

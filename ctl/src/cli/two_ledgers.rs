@@ -60,7 +60,7 @@ pub async fn confirm(args: &Args) -> Result<(), Failure> {
         return Ok(());
     }
     let Some(installed) = sockets::hiding_dev(Path::new("/"), Path::new("")).await else { return Ok(()) };
-    let installed = Vec::from_iter(installed.iter().map(|socket| socket.to_string_lossy())).join(":");
+    let installed = installed.iter().map(|socket| socket.to_string_lossy()).collect::<Vec<_>>().join(":");
     note(&format!(
         "warning: this command uses the installed ledger, but a development cluster is\n\
          running in ./{DEV_DIR} too. To choose one for this shell, run either of:\n  \

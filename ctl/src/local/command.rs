@@ -58,7 +58,8 @@ pub async fn output(mut command: Command, limit: Duration, bytes_max: usize) -> 
     let name = program.file_name().unwrap_or(program.as_os_str()).display().to_string();
     let failed = |error: io::Error| format!("cannot run {name}: {error}");
     let mut child = command.spawn().map_err(failed)?;
-    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
     let all = async {
         let (stdout, stderr) = tokio::join!(drain(stdout, bytes_max), drain(stderr, bytes_max));
         let status = child.wait().await?;
@@ -74,7 +75,8 @@ pub async fn output(mut command: Command, limit: Duration, bytes_max: usize) -> 
 /// Keeps the first `bytes_max` bytes but reads to the end, so that the program does not block on its pipe.
 async fn drain(pipe: Option<impl AsyncRead + Unpin>, bytes_max: usize) -> io::Result<String> {
     let Some(mut pipe) = pipe else { return Ok(String::new()) };
-    let (mut kept, mut part) = (Vec::new(), [0; 8 << 10]);
+    let mut kept = Vec::new();
+    let mut part = [0; 8 << 10];
     loop {
         let read = pipe.read(&mut part).await?;
         if read == 0 {

@@ -60,7 +60,8 @@ pub async fn diagnose_at(socket: &Path, paths: Option<NodePaths>, root: &Path, l
          D)";
         return Absence::new("silent", "the node is running but does not respond", [next]);
     }
-    let (owned, owned_root) = (socket.to_owned(), root.to_owned());
+    let owned = socket.to_owned();
+    let owned_root = root.to_owned();
     // Half the limit leaves time for systemd.
     let installation = match in_time(limit / 2, move || check_files(&owned, paths, &owned_root)).await {
         Ok(Ok(installation)) => installation,
@@ -142,7 +143,7 @@ fn other_nodes(paths: &NodePaths, file: &NodeFile, root: &Path) -> Option<Absenc
     // systemd removes the socket's directory with the service.
     if !instances.is_empty() && instances.iter().all(|socket| socket.try_exists().is_ok_and(|exists| !exists)) {
         let names = instances.iter().filter_map(|socket| socket.parent()?.file_name()?.to_str());
-        let units = Vec::from_iter(names.take(INSTANCES_LISTED_MAX).map(|name| format!("raftbankd@{name}")));
+        let units: Vec<_> = names.take(INSTANCES_LISTED_MAX).map(|name| format!("raftbankd@{name}")).collect();
         let message = "this machine's nodes are instances of raftbankd@.service, and none is running";
         return Some(Absence::new(OTHER_NODES, message, [format!("systemctl start {}", units.join(" "))]));
     }
@@ -362,18 +363,20 @@ mod tests {
         let paths = NodePaths::of_socket("/run/raftbank/raftbankd.sock".as_ref(), "/".as_ref());
         let installation = Installation { config: "/c".into(), paths, is_locked: false };
         let why = |active: &str, sub: &str, exit_code| {
-            let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
+            let name = "raftbankd.service".to_owned();
+            let load = "loaded".to_owned();
             let unit = Unit { name, load, active: active.into(), sub: sub.into(), exit_code, ..Unit::default() };
             not_running(&installation, &UnitStatus::Unit(unit))
         };
         let disk = why("deactivating", "stop-post", Some(7));
-        assert!(
-            disk.code == "failed" && disk.message.contains("disk") && disk.next[0].contains("automatically"),
-            "{disk:?}"
-        );
+        assert_eq!(disk.code, "failed", "{disk:?}");
+        assert!(disk.message.contains("disk"), "{disk:?}");
+        assert!(disk.next[0].contains("automatically"), "{disk:?}");
         let starting = |restarts| {
-            let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
-            let (active, sub) = ("activating".to_owned(), "start".to_owned());
+            let name = "raftbankd.service".to_owned();
+            let load = "loaded".to_owned();
+            let active = "activating".to_owned();
+            let sub = "start".to_owned();
             let why = not_running(
                 &installation,
                 &UnitStatus::Unit(Unit { name, load, active, sub, restarts, ..Unit::default() }),

@@ -89,7 +89,8 @@ impl NodePaths {
             ("RAFTBANKD_NODE__SOCKET".to_owned(), self.socket.display().to_string()),
         ];
         environment.extend(files::environment(&etc.join(format!("{name}.env"))));
-        let (unit, instance) = (Some(format!("raftbankd@{name}.service")), Some(name.to_owned()));
+        let unit = Some(format!("raftbankd@{name}.service"));
+        let instance = Some(name.to_owned());
         Self { config: Some(config), unit, instance, environment, ..self }
     }
 
@@ -157,7 +158,7 @@ impl NodePaths {
         let config = self.config.as_deref().unwrap_or(Path::new("FILE")).display();
         let setting = |name: &str| Some(format!("{name}={} ", self.variable(name)?));
         let names = ["RAFTBANKD_NODE__ID", "RAFTBANKD_NODE__DATA_DIR", "RAFTBANKD_NODE__KEY"];
-        let environment = String::from_iter(names.into_iter().filter_map(setting));
+        let environment: String = names.into_iter().filter_map(setting).collect();
         let start = self.unit.as_ref().map_or_else(|| self.start_command(), |unit| format!("systemctl start {unit}"));
         Some(format!(
             "rewrite its old history from the index: {environment}raftbankd --config {config} --repair && {start}"
@@ -207,7 +208,9 @@ const RESERVED: [&str; 2] = ["relay", "httpd"];
 
 /// Returns the sockets of the `raftbankd@NAME` instances that are running, have data, or are enabled.
 pub fn instances(root: &Path) -> Vec<PathBuf> {
-    let (run, state, units) = (root.join("run/raftbank"), root.join("var/lib"), root.join("etc/systemd/system"));
+    let run = root.join("run/raftbank");
+    let state = root.join("var/lib");
+    let units = root.join("etc/systemd/system");
     let names = |dir: &Path| {
         let entries = std::fs::read_dir(dir).into_iter().flatten().take(ENTRIES_MAX).flatten();
         entries.filter_map(|entry| entry.file_name().into_string().ok()).collect::<Vec<_>>()

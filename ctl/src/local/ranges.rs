@@ -29,7 +29,8 @@ pub fn count(dir: &Path) -> Result<u64, RangeError> {
     let named = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok());
     // Like a start, this ignores any directory past the active range.
     let newest = named.max().filter(|_| active.is_none());
-    let (mut first, mut count) = (0, 0);
+    let mut first = 0;
+    let mut count = 0;
     while Some(first) < active || Some(first) <= newest {
         let range = ranges.join(format!("{first:012}"));
         // The node may compress it between the reads of its seal and its files.
@@ -61,7 +62,8 @@ fn last_record(range: &Path, first: u64) -> Result<u64, RangeError> {
         .ok_or_else(|| RangeError::Incomplete(format!("{} is corrupt or belongs to another range", path.display())))?;
     for line in lines {
         let [expected, _, name] = line[..] else { continue };
-        let (path, found) = (range.join(name), length(&range.join(name))?);
+        let path = range.join(name);
+        let found = length(&range.join(name))?;
         if expected.parse() != Ok(found) {
             return Err(RangeError::Incomplete(format!("{} has {found} bytes instead of {expected}", path.display())));
         }

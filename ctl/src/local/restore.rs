@@ -18,7 +18,8 @@ pub fn command_file(etc: &Path) -> PathBuf {
 
 /// Returns the diagnosis, with the command that finishes the restore if that is known.
 pub fn unfinished(etc: &Path, data_dir: &Path) -> Option<Absence> {
-    let (file, staged) = (command_file(etc), Staged::find(data_dir));
+    let file = command_file(etc);
+    let staged = Staged::find(data_dir);
     if !Staged::lacks_ledger(data_dir) || staged.is_none() && !file.exists() {
         return None;
     }

@@ -64,7 +64,7 @@ pub fn all_nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
     if of_dev.contains(&chosen[0]) {
         return of_dev;
     }
-    let others = Vec::from_iter(instances(root).into_iter().filter(|socket| !chosen.contains(socket)));
+    let others: Vec<_> = instances(root).into_iter().filter(|socket| !chosen.contains(socket)).collect();
     chosen.extend(others);
     chosen
 }
@@ -124,8 +124,10 @@ mod tests {
     #[test]
     fn installed_node_takes_precedence_over_a_development_cluster() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let (root, here) = (dir.path().join("root"), dir.path().join("here"));
-        let (run, dev) = (root.join("run/raftbank"), here.join(DEV_DIR));
+        let root = dir.path().join("root");
+        let here = dir.path().join("here");
+        let run = root.join("run/raftbank");
+        let dev = here.join(DEV_DIR);
         let make = |path: &Path| {
             fs::create_dir_all(path.parent().expect("a directory")).expect("created");
             fs::write(path, "").expect("written");

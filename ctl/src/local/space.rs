@@ -7,7 +7,9 @@ use std::time::Instant;
 
 /// The bytes allocated below `dir`, and whether that is all of them.
 pub fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
-    let (mut used, mut is_complete, mut remaining) = (0, true, vec![dir.to_owned()]);
+    let mut used = 0;
+    let mut is_complete = true;
+    let mut remaining = vec![dir.to_owned()];
     while let Some(dir) = remaining.pop() {
         let entries = fs::read_dir(dir);
         is_complete &= entries.is_ok();

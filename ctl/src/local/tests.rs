@@ -30,7 +30,8 @@ impl System {
     }
 
     fn config(&self, id: &str) {
-        let (data, genesis) = (self.path("data"), self.path("etc/raftbank/genesis.toml"));
+        let data = self.path("data");
+        let genesis = self.path("etc/raftbank/genesis.toml");
         self.write("etc/raftbank/raftbankd.toml", &format!(
             "[node]\nid = \"{id}\"\ndata_dir = {data:?}\ngenesis = {genesis:?}\n\n[relay]\naddresses = [\"127.0.0.1:7400\"]\n"
         ));
@@ -43,7 +44,9 @@ impl System {
 
     async fn why(&self) -> Absence {
         let why = diagnose(&self.path("run/raftbank/raftbankd.sock"), self.0.path(), LIMIT).await;
-        assert!(!why.message.is_empty() && !why.next.is_empty() && why.next.iter().all(|next| !next.is_empty()));
+        assert!(!why.message.is_empty());
+        assert!(!why.next.is_empty());
+        assert!(why.next.iter().all(|next| !next.is_empty()));
         why
     }
 
@@ -90,7 +93,8 @@ async fn unknown_socket_is_not_taken_for_the_installed_node() {
     assert_eq!(why().await.code, "silent", "a process that takes no connections has not ended");
     drop(listener);
     let why = why().await;
-    assert!(why.code == "not_started" && why.message.contains("has exited"), "{why:?}");
+    assert_eq!(why.code, "not_started", "{why:?}");
+    assert!(why.message.contains("has exited"), "{why:?}");
 }
 
 #[test]
@@ -140,7 +144,8 @@ fn shipped_samples_are_readable() {
     assert_eq!(node.id.as_deref(), Some("n1"));
     assert!(node.relays.is_empty(), "initial members set them, and later ones get them from the join file");
     let genesis = files::genesis(&etc.join("genesis.toml")).unwrap();
-    assert!(genesis.sample_salt && genesis.members.len() == 3);
+    assert!(genesis.sample_salt);
+    assert_eq!(genesis.members.len(), 3);
     let socket = files::socket_of_relay(&etc.join("relayd.toml")).unwrap().unwrap();
     assert_eq!(socket.to_str(), Some("/run/raftbank-relay/relayd.sock"));
 }
@@ -175,8 +180,10 @@ async fn lost_disk_advice_puts_rejoining_before_init() {
     // First missing, then empty.
     for _ in 0..2 {
         let why = system.why().await;
-        assert!(why.code == "not_initialised" && why.next[0].contains("mounted"), "{why:?}");
-        assert!(why.next[1].contains("bankctl cluster add") && why.next[1].contains("cluster install"), "{why:?}");
+        assert_eq!(why.code, "not_initialised", "{why:?}");
+        assert!(why.next[0].contains("mounted"), "{why:?}");
+        assert!(why.next[1].contains("bankctl cluster add"), "{why:?}");
+        assert!(why.next[1].contains("cluster install"), "{why:?}");
         assert!(why.next[2].ends_with(" --init"), "{why:?}");
         fs::create_dir_all(system.path("data")).unwrap();
     }
@@ -235,7 +242,8 @@ async fn pipe_in_place_of_a_file_does_not_block() {
     while !read.is_finished() && std::time::Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(10));
     }
-    assert!(read.is_finished() && read.join().unwrap(), "it waits for a writer");
+    assert!(read.is_finished(), "it waits for a writer");
+    assert!(read.join().unwrap(), "it waits for a writer");
     assert_eq!(system.code().await, "bad_config");
 }
 
@@ -248,7 +256,8 @@ async fn unfinished_restore_is_never_answered_with_a_new_ledger() {
         system.genesis("Zm9v");
         fs::create_dir_all(system.path(staged)).unwrap();
         let why = system.why().await;
-        assert!(why.code == "restore_unfinished" && !why.next.concat().contains("--init"), "{why:?}");
+        assert_eq!(why.code, "restore_unfinished", "{why:?}");
+        assert!(!why.next.concat().contains("--init"), "{why:?}");
         fs::remove_dir(system.path(staged)).unwrap();
         system.write("etc/raftbank/unfinished-restore", command);
         assert!(matches!(&system.why().await.next[..], [only] if only.ends_with(command)));

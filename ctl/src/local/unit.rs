@@ -74,7 +74,8 @@ impl Unit {
         let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
         // Before `--init` the directory does not exist, so resolve its nearest ancestor.
         let there = dir.ancestors().find(|path| path.exists()).unwrap_or(dir);
-        let (there, rest) = (real(there), dir.strip_prefix(there).unwrap_or(Path::new("")));
+        let rest = dir.strip_prefix(there).unwrap_or(Path::new(""));
+        let there = real(there);
         let found = there.join(rest);
         writable.iter().any(|allowed| dir.starts_with(allowed) || found.starts_with(real(allowed)))
     }
@@ -214,7 +215,8 @@ mod tests {
         let failed = |active: &str, sub: &str, exit_code| {
             Unit { active: active.into(), sub: sub.into(), exit_code, ..Unit::default() }.has_failed()
         };
-        assert!(failed("failed", "failed", None) && failed("activating", "auto-restart", Some(7)));
+        assert!(failed("failed", "failed", None));
+        assert!(failed("activating", "auto-restart", Some(7)));
         assert!(failed("activating", "auto-restart-queued", Some(7)));
         for sub in ["stop-post", "final-sigterm"] {
             assert!(failed("deactivating", sub, Some(7)));
@@ -222,10 +224,13 @@ mod tests {
         }
         // Its process is still running.
         assert!(!failed("deactivating", "stop-sigterm", None));
-        assert!(!failed("active", "running", Some(7)) && !failed("activating", "start", Some(7)));
+        assert!(!failed("active", "running", Some(7)));
+        assert!(!failed("activating", "start", Some(7)));
         let again =
             |active: &str, restarts| Unit { active: active.into(), restarts, ..Unit::default() }.is_restarting();
-        assert!(again("activating", 1) && !again("activating", 0) && !again("active", 1));
+        assert!(again("activating", 1));
+        assert!(!again("activating", 0));
+        assert!(!again("active", 1));
     }
 
     #[test]

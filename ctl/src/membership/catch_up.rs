@@ -39,7 +39,9 @@ pub async fn wait_on_own_node(node: &NodeClient, name: &NodeName, consequence: &
         let has_leader = status.leader.is_some();
         let target = status.members.iter().filter(|other| other.reachable).map(|other| other.height).fold(0, u64::max);
         status.height = status.height.max(target);
-        status.members.iter_mut().filter(|own| own.id == name.as_str()).for_each(|own| own.reachable = has_leader);
+        for own in status.members.iter_mut().filter(|own| own.id == name.as_str()) {
+            own.reachable = has_leader;
+        }
         Ok(status)
     };
     wait(own_view, node, name, None, consequence).await

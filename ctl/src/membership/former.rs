@@ -72,7 +72,7 @@ pub async fn voted(node: &NodeClient, status: &StatusReply, name: &NodeName) -> 
 
 /// The error for a name that is not in the member list.
 pub fn unknown(status: &StatusReply, name: &NodeName) -> Failure {
-    let names = Vec::from_iter(status.members.iter().map(|member| member.id.as_str())).join(", ");
+    let names = status.members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>().join(", ");
     let message = format!("nothing was changed: there is no member {name}. The members are {names}");
     Failure::new(FailKind::Refused, codes::UNKNOWN_MEMBER, message)
 }

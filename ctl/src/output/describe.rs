@@ -71,7 +71,9 @@ pub fn about(operation: &Operation) -> Vec<String> {
             movements(operation, None, |Movement { from, to, amount, .. }| {
                 lines.push(format!("{from} -> {to}  {amount}  refunds {}", original.id));
             });
-            lines.last_mut().into_iter().for_each(|last| *last = with_memo(last.clone(), memo));
+            if let Some(last) = lines.last_mut() {
+                *last = with_memo(last.clone(), memo);
+            }
             return lines;
         }
         Operation::Transfer { from, to, amount, memo } => with_memo(format!("{from} -> {to}  {amount}"), memo),
@@ -124,7 +126,7 @@ fn arguments(step: &Step) -> String {
         Step::ForcedTransfer(Leg { from, to, amount, .. }) => format!("{from} -> {to}  {amount}"),
         Step::Draw { from, to, amount, .. } => {
             let amount = amount.map_or("all that is available".to_owned(), |amount| amount.to_string());
-            format!("{} -> {to}  {amount}", Vec::from_iter(from.iter().map(Account::as_str)).join(", "))
+            format!("{} -> {to}  {amount}", from.iter().map(Account::as_str).collect::<Vec<_>>().join(", "))
         }
         Step::PartialPost { hold, amount, .. } => format!("{amount} of {hold}, keeping the rest held"),
         Step::Adjust { hold, amount, timeout_ms } => {
@@ -154,7 +156,8 @@ pub fn effects(entry: &Entry) -> Vec<String> {
         let part = refunded_step.map(|step| format!(", step {step}")).unwrap_or_default();
         effect(*kind, &format!("{amount}{payment}{part}"), from, to) + forced(*is_forced)
     };
-    let (lines, mut texts) = (entry.lines(&[]), Vec::new());
+    let lines = entry.lines(&[]);
+    let mut texts = Vec::new();
     for (number, step) in transaction.steps.iter().enumerate().filter(|(_, step)| step.leg().is_none()) {
         let own = if transaction.steps.len() > 1 { format!("step {number} ") } else { String::new() };
         if matches!(step, Step::Draw { .. }) && transaction.effects_of(number).is_empty() {
@@ -170,12 +173,12 @@ pub fn inherited(row: &Moved) -> Vec<String> {
     let has_steps = row.entry.request.operation.has_steps();
     let text = |line: EntryLine<'_>| {
         let id = line.related().filter(|_| line.kind != LineKind::Hold)?;
-        let pairs = BTreeSet::from_iter(line.inherited()).into_iter().map(|pair| format!("  {}", self::pair(pair)));
-        let details = with_memo(String::new(), line.memo) + &String::from_iter(pairs);
+        let pairs = line.inherited().collect::<BTreeSet<_>>().into_iter().map(|pair| format!("  {}", self::pair(pair)));
+        let details = with_memo(String::new(), line.memo) + &pairs.collect::<String>();
         let step = if has_steps { format!("step {} ", line.step) } else { String::new() };
         (!details.is_empty()).then(|| format!("{step}{} of {id}{details}", line.kind.label().to_lowercase()))
     };
-    let mut lines = Vec::from_iter(row.lines().into_iter().filter_map(text));
+    let mut lines: Vec<_> = row.lines().into_iter().filter_map(text).collect();
     lines.dedup();
     lines
 }
@@ -189,15 +192,16 @@ pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, Ap
         let lines = row.lines().into_iter().filter(|_| row.entry.outcome == Outcome::Committed);
         lines.filter(|line| line.kind == LineKind::Hold).filter_map(|line| line.hold.cloned()).collect()
     };
-    let ids = Vec::from_iter(rows.iter().flat_map(placed).map(|id| id.to_string()));
+    let ids: Vec<_> = rows.iter().flat_map(placed).map(|id| id.to_string()).collect();
     let mut holds = BTreeMap::new();
     for ids in ids.chunks(HELD_ROWS_MAX) {
         holds.extend(node.held_by_id(ids.to_vec()).await?.rows);
     }
-    let state = |row: &Moved| match Vec::from_iter(placed(row).iter().filter_map(|id| holds.get(id)).map(hold_state)) {
-        none if none.is_empty() => row.entry.outcome.code().to_owned(),
-        states => states.join("; "),
-    };
+    let state =
+        |row: &Moved| match placed(row).iter().filter_map(|id| holds.get(id)).map(hold_state).collect::<Vec<_>>() {
+            none if none.is_empty() => row.entry.outcome.code().to_owned(),
+            states => states.join("; "),
+        };
     Ok(rows.iter().map(state).collect())
 }
 

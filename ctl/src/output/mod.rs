@@ -298,8 +298,8 @@ pub fn reader_has_gone() -> bool {
 
 /// Text that cannot control a terminal. Line breaks and tabs are kept.
 pub fn visible_lines(text: &str) -> String {
-    let line = |line: &str| Vec::from_iter(line.split('\t').map(visible)).join("\t");
-    Vec::from_iter(text.split('\n').map(line)).join("\n")
+    let line = |line: &str| line.split('\t').map(visible).collect::<Vec<_>>().join("\t");
+    text.split('\n').map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// A line on standard error. Messages quote what users wrote, so control characters are escaped here, for all of them.

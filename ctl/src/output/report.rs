@@ -45,7 +45,8 @@ impl ReportOutput {
     /// Output that must end with [`ReportOutput::finish`]. `unit` is that of the progress bar.
     pub fn new(out: Out, unit: &str) -> Self {
         let text = if out.format == Format::Csv && csv::take_bom() { BOM.to_owned() } else { String::new() };
-        let (json, bar) = (JsonWriter::new(JsonStyle::Sorted), progress_bar(unit));
+        let json = JsonWriter::new(JsonStyle::Sorted);
+        let bar = progress_bar(unit);
         Self { text, out, json, bar, flushed_at: Instant::now(), has_printed: false, is_mid_line: false }
     }
 
@@ -111,7 +112,8 @@ impl ReportOutput {
             return;
         }
         let text = std::mem::take(&mut self.text);
-        (self.has_printed, self.is_mid_line) = (true, !text.ends_with('\n'));
+        self.has_printed = true;
+        self.is_mid_line = !text.ends_with('\n');
         if output::is_captured() {
             output::bytes(text.as_bytes());
         } else {

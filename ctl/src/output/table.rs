@@ -195,8 +195,12 @@ mod tests {
 
     #[test]
     fn long_table_buffers_a_bounded_number_of_rows() {
-        let (mut table, mut out, count) = (Table::within(HEADER, None), String::new(), SAMPLE_BYTES / 1_000 + 10);
-        (0..count).for_each(|_| table.row(&mut out, ["a".to_owned(), "1".to_owned(), "x".repeat(1_000)]));
+        let mut table = Table::within(HEADER, None);
+        let mut out = String::new();
+        let count = SAMPLE_BYTES / 1_000 + 10;
+        for _ in 0..count {
+            table.row(&mut out, ["a".to_owned(), "1".to_owned(), "x".repeat(1_000)]);
+        }
         table.row(&mut out, ["wider than all", "2", "y"].map(str::to_owned));
         assert_eq!((out.lines().count(), out.lines().last()), (count + 2, Some("wider than all  2  y")));
     }

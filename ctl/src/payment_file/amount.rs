@@ -22,7 +22,8 @@ impl DecimalMark {
 /// Splits a cell into the number and the code or symbol before or after it.
 pub fn split_unit(text: &str) -> (&str, &str) {
     let is_other = |c: char| !c.is_ascii_digit();
-    let (tail, head) = (text.trim_start_matches(is_other), text.trim_end_matches(is_other));
+    let tail = text.trim_start_matches(is_other);
+    let head = text.trim_end_matches(is_other);
     let (number, unit) = match tail.len() < text.len() {
         true => (tail, text[..text.len() - tail.len()].trim()),
         false => (head, text[head.len()..].trim()),

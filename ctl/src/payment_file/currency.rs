@@ -53,7 +53,8 @@ pub fn agrees(text: &str, asset: Asset) -> Option<bool> {
     let is_known = |word: &str| {
         is_currency(&word.to_uppercase()) || (own.is_some() && SPELLINGS.split(' ').any(|names| spells(word, names)))
     };
-    let (has_own, has_other) = (words().any(is_own), words().any(|word| !is_own(word) && is_known(word)));
+    let has_own = words().any(is_own);
+    let has_other = words().any(|word| !is_own(word) && is_known(word));
     (has_own || has_other || own.is_some()).then_some(has_own && !has_other)
 }
 

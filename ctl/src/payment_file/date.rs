@@ -114,7 +114,9 @@ fn day(text: &str, order: DateOrder) -> Option<Day> {
         return Day::of_number(text.parse().ok()?).filter(|day| day.parts().0 < 2100);
     }
     let mut parts = text.split(['-', '/', '.', ',', ' ']).filter(|part| !part.is_empty());
-    let (a, b, c) = (parts.next()?, parts.next()?, parts.next()?);
+    let a = parts.next()?;
+    let b = parts.next()?;
+    let c = parts.next()?;
     let (year, month, day) = match order {
         _ if parts.next().is_some() => return None,
         _ if a.len() == 4 && is_digits(a) => (a, b, c),

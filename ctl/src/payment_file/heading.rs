@@ -19,7 +19,8 @@ pub fn columns(headings: &[&str], is_payout: bool) -> Vec<Column> {
         let text = text.to_lowercase().replace(['_', '-'], " ");
         suffixes.split('|').filter_map(|suffix| text.strip_suffix(suffix)).any(|stem| is_among(stem, stems))
     };
-    let (short, long) = ("| account| id", " account id| account number| account no");
+    let short = "| account| id";
+    let long = " account id| account number| account no";
     // A long heading yields to a short one, but not to a bare `account`, which may be either party.
     let suffixes = if headings.iter().any(|text| is(text, PAYEES, short)) { short } else { long };
     for (text, column) in headings.iter().zip(&mut columns).filter(|_| is_payout) {
@@ -34,7 +35,8 @@ pub fn columns(headings: &[&str], is_payout: bool) -> Vec<Column> {
 
 /// The words of `paidBy`, `PAID_BY` or `Paid by:`, as `paid by`.
 pub fn words(heading: &str) -> String {
-    let (mut text, mut last) = (String::new(), ' ');
+    let mut text = String::new();
+    let mut last = ' ';
     for c in heading.chars() {
         text.extend((last.is_lowercase() && c.is_uppercase()).then_some(' '));
         text.extend(if c.is_alphabetic() { c } else { ' ' }.to_lowercase());

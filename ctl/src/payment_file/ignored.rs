@@ -120,7 +120,8 @@ impl Ignored {
             };
             let is_word = currency::is_also_a_word(text) && column.unmistakable == 0 && !column.has_currency_title;
             let message = || {
-                let (name, text) = (layout.column_name(column.at), quoted(text));
+                let name = layout.column_name(column.at);
+                let text = quoted(text);
                 format!("the row would be paid in {asset}, but the ignored column {name} has {text}")
             };
             if agrees.is_some() && !is_of_other_amount && (is_asset || !is_word) {
@@ -204,7 +205,8 @@ impl IgnoredColumn {
             && (is_titled || value.len() > 1)
         {
             ambiguities.note(DOUBT_HINT, *line, || {
-                let (column, value) = (name(), quoted(value));
+                let column = name();
+                let value = quoted(value);
                 format!(
                     "the row is read as a payment, but the mark {value} in the ignored column {column} may reverse it"
                 )

@@ -229,7 +229,8 @@ impl Layout {
                 let is_header = self.is_header(cells.iter().map(String::as_str));
                 self.guess_payer_column(&cells);
                 if is_header || self.is_payment(&cells) {
-                    (self.titles, self.has_header) = (titles, is_header);
+                    self.titles = titles;
+                    self.has_header = is_header;
                     return Ok(lines.number);
                 }
             }
@@ -267,7 +268,8 @@ impl Layout {
             return Err(Failure::usage("bad_row", message).hint(format!("to ignore it: --skip-lines {}", header.line)));
         }
         self.has_guessed_payee = !literal.contains(&Column::To);
-        (self.columns, self.is_named) = (columns(&titles, self.payer.is_some()), true);
+        self.columns = columns(&titles, self.payer.is_some());
+        self.is_named = true;
         let columns = &self.columns;
         if !schema.has_ids() && columns.contains(&Column::Id) {
             warnings.push("the column \"id\" is ignored: the whole file is one request, whose id is --id".to_owned());

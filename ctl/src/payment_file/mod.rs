@@ -129,7 +129,8 @@ impl PaymentFile {
     /// The rows, from the first.
     pub fn rows(&mut self) -> Result<impl Iterator<Item = Result<Row, Failure>> + Send, Failure> {
         let Self { text, format, conventions, .. } = self;
-        let (format, conventions) = (&*format, &*conventions);
+        let format = &*format;
+        let conventions = &*conventions;
         Ok(format.records(text)?.map(move |record| Source { record: &record?, format, conventions }.row()))
     }
 
@@ -138,7 +139,9 @@ impl PaymentFile {
         // 128 random bits stand for an id: a million of them take a third of the memory, and do not collide.
         let keys = [RandomState::new(), RandomState::new()];
         let mut ids = Vec::with_capacity(self.row_count());
-        let (mut numeric_ids, mut padded, mut long) = (0, None, None);
+        let mut numeric_ids = 0;
+        let mut padded = None;
+        let mut long = None;
         let mut far_ahead = None;
         let now_ms = raftbank_os::time::now_ms();
         for row in self.rows()? {
@@ -182,7 +185,8 @@ impl PaymentFile {
     /// The refusal of a row whose id is that of the line `first`.
     fn repeated_id(&mut self, line: u64, first: u64) -> Result<Failure, Failure> {
         let Self { text, format, conventions, .. } = self;
-        let (format, conventions) = (&*format, &*conventions);
+        let format = &*format;
+        let conventions = &*conventions;
         let record = format.records(text)?.flatten().find(|record| record.line == line);
         let split = record.as_ref().and_then(|record| Split::of(record, format));
         // Cents repeat, and ids do not.

@@ -41,7 +41,8 @@ impl OtherParties {
         let parties = [payer, layout.value(record, Column::To)];
         self.has_numbered_accounts |= parties.into_iter().any(is_digits);
         for (at, _) in layout.ignored.iter().take_while(|(at, _)| *at < record.cells.len()) {
-            let (text, values) = (record.value(*at), self.values.entry(*at).or_default());
+            let text = record.value(*at);
+            let values = self.values.entry(*at).or_default();
             if values.len() * layout.ignored.len() < VALUES_MAX && !text.is_empty() && !parties.contains(&text) {
                 values.entry(text.chars().take(VALUE_CHARS_MAX).collect()).or_insert(record.line);
             }

@@ -9,7 +9,8 @@ use crate::output::Out;
 /// `is_recorded`: the ledger already has this row under its id.
 pub fn print_row(out: Out, row: &Row, amount: Money, is_recorded: bool) {
     let Row { line, from, to, memo, .. } = row;
-    let (id, date) = (row.id.as_ref().map(RequestId::as_str), row.date.map(|day| day.to_string()));
+    let id = row.id.as_ref().map(RequestId::as_str);
+    let date = row.date.map(|day| day.to_string());
     let object = json!({
         "line": line, "id": id, "from": from, "to": to, "amount": amount.number(),
         "asset": (!amount.asset.is_none()).then(|| amount.asset.to_string()),

@@ -80,8 +80,10 @@ impl Priced {
         if file.conventions.mark.is_none() && file.conventions.has_ambiguous_amount {
             file.conventions.mark = possible_mark(&mut file, ledger, &mut ambiguities).await?;
         }
-        let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
-        let (mut amounts, mut totals) = (Vec::with_capacity(count), BTreeMap::new());
+        let count = file.row_count();
+        let repeats = std::mem::take(&mut file.repeats);
+        let mut amounts = Vec::with_capacity(count);
+        let mut totals = BTreeMap::new();
         let zone = if file.conventions.has_utc_time { ledger.time_zone().await? } else { None };
         each_row(&mut file, ledger, |source, row, parties| {
             source.check_day(row, zone.as_deref())?;
@@ -116,7 +118,8 @@ async fn possible_mark(
     ledger: &impl AssetLookup,
     ambiguities: &mut Ambiguities,
 ) -> Result<Option<DecimalMark>, Failure> {
-    let (mut marks, mut has_decimal_point) = (Vec::new(), false);
+    let mut marks = Vec::new();
+    let mut has_decimal_point = false;
     each_row(file, ledger, |source, row, Parties { asset, .. }| {
         let Some(amount) = source.ambiguous() else { return Ok(()) };
         if asset.decimals() > 0 {
@@ -147,11 +150,15 @@ async fn each_row(
     ledger: &impl AssetLookup,
     mut visit: impl FnMut(Source<'_>, &Row, Parties<'_>) -> Result<(), Failure> + Send,
 ) -> Result<(), Failure> {
-    let (count, mut done, mut show) = (file.row_count() as u64, 0, progress("rows checked"));
-    let (format, conventions) = (&file.format, &file.conventions);
+    let count = file.row_count() as u64;
+    let mut done = 0;
+    let mut show = progress("rows checked");
+    let format = &file.format;
+    let conventions = &file.conventions;
     let mut records = format.records(&mut file.text)?;
     loop {
-        let (mut chunk, mut bytes) = (Vec::new(), 0);
+        let mut chunk = Vec::new();
+        let mut bytes = 0;
         while chunk.len() < ROWS_EACH
             && bytes < BYTES_EACH
             && let Some(record) = records.next().transpose()?
@@ -168,7 +175,8 @@ async fn each_row(
         let (assets, found) = ledger.assets(&accounts).await?;
         let mut found = found.into_iter();
         for (row, other_payee, record) in &chunk {
-            let (payer, payee) = (found.next().flatten(), found.next().flatten());
+            let payer = found.next().flatten();
+            let payee = found.next().flatten();
             let has_other_payee = other_payee.is_some() && found.next().flatten().is_some();
             let at_row = |failure| at_line(row.line, failure);
             let asset = match money::only(&assets).or(payer).or(payee) {

@@ -83,7 +83,8 @@ impl Dialect {
             lines.push(self.line(&names.map(|name| if capitals { name.to_uppercase() } else { name.to_owned() })));
         }
         for Transfer { from, to, cents, id, memo, date } in table {
-            let (amount, date) = (self.amount(*cents), date.map(|day| self.date(day)).unwrap_or_default());
+            let amount = self.amount(*cents);
+            let date = date.map(|day| self.date(day)).unwrap_or_default();
             lines.push(self.line(&[from, to, &amount, id, memo, &date, "EUR", "checked"].map(str::to_owned)));
             if empty_rows {
                 lines.extend([String::new(), self.delimiter.to_string().repeat(3)]);
@@ -143,14 +144,19 @@ impl Dialect {
 fn read(file: &[u8], flags: &[&str]) -> Result<Vec<Transfer>, Failure> {
     let euro = Asset::new("EUR", 2).expect("an asset");
     let mut priced = priced(&SCHEMA, euro, file, flags)?;
-    let (mut transfers, mut last_line, line_count) = (Vec::new(), 0, priced.file.line_count());
+    let mut transfers = Vec::new();
+    let mut last_line = 0;
+    let line_count = priced.file.line_count();
     for row in priced.rows()? {
         let (row, amount) = row?;
         // Two rows on one line would get the same id from the prefix.
-        assert!(last_line < row.line && row.line <= line_count, "{row:?}");
+        assert!(last_line < row.line, "{row:?}");
+        assert!(row.line <= line_count, "{row:?}");
         last_line = row.line;
         let cents = amount.amount.get();
-        let (from, to, id) = (row.from.to_string(), row.to.to_string(), row.id.expect("an id").to_string());
+        let from = row.from.to_string();
+        let to = row.to.to_string();
+        let id = row.id.expect("an id").to_string();
         transfers.push(Transfer { from, to, cents, id, memo: row.memo, date: row.date });
     }
     Ok(transfers)

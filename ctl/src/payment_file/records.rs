@@ -75,7 +75,9 @@ impl<R: BufRead> Records<R> {
         let Syntax { delimiter, quotes } = self.syntax;
         let ends = [delimiter, '\r', '\n'];
         let padding = |text: &str| text.find(|c: char| !c.is_whitespace() || ends.contains(&c)).unwrap_or(text.len());
-        let (line, mut cells, mut at) = (self.lines.number, Vec::new(), 0);
+        let line = self.lines.number;
+        let mut cells = Vec::new();
+        let mut at = 0;
         loop {
             let before = padding(&source[at..]);
             if quotes && source[at + before..].starts_with('"') {
@@ -107,7 +109,8 @@ impl<R: BufRead> Records<R> {
 
     /// The quoted text that starts at `at`, and the offset after its closing quote. Appends lines to `source` as needed.
     fn quoted(&mut self, source: &mut String, mut at: usize) -> Result<(String, usize), Failure> {
-        let (opened, mut text) = (self.lines.number, String::new());
+        let opened = self.lines.number;
+        let mut text = String::new();
         loop {
             let Some(length) = source[at..].find('"') else {
                 text += &source[at..];

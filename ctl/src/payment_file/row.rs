@@ -68,8 +68,11 @@ impl<'a> Source<'a> {
         let layout = &format.layout;
         let value = |column| layout.value(record, column);
         layout.check_width(record)?;
-        let (from, to) = (payer(value(Column::From), layout)?, name(value(Column::To))?);
-        let (text, mark, unnamed) = (value(Column::Amount), conventions.mark, self.unnamed());
+        let from = payer(value(Column::From), layout)?;
+        let to = name(value(Column::To))?;
+        let text = value(Column::Amount);
+        let mark = conventions.mark;
+        let unnamed = self.unnamed();
         let number = amount::plain(amount::split_unit(text).0, mark.unwrap_or(DecimalMark::Point));
         let number = number.ok_or_else(|| amount::malformed(text, mark))?;
         money::check(&number)?;
@@ -103,7 +106,9 @@ impl<'a> Source<'a> {
     /// Refuses an amount that has more than one reading in this asset.
     pub fn check_amount(self, asset: Asset) -> Result<(), Failure> {
         let split = Split::of(self.record, self.format);
-        split.iter().try_for_each(|split| split.check(self.conventions, asset.decimals().into()))?;
+        if let Some(split) = &split {
+            split.check(self.conventions, asset.decimals().into())?;
+        }
         match (self.ambiguous().filter(|amount| !amount.is_plain_in(asset)), split) {
             (None, _) => Ok(()),
             (Some(_), Some(split)) if split.fits(2) => Err(split.refused("its first part is grouped in thousands")),
@@ -165,7 +170,8 @@ impl<'a> Source<'a> {
     }
 
     fn check_currency(self, row: &Row, Parties { assets, asset, payee, .. }: Parties<'_>) -> Result<(), Failure> {
-        let (layout, text) = (&self.format.layout, self.unnamed());
+        let layout = &self.format.layout;
+        let text = self.unnamed();
         let is_code = !text.is_empty() && (currency::is_currency(text) || assets.get(text).is_some());
         if is_code && (row.id.is_some() || !currency::denotes(text, asset)) {
             return Err(misplaced_currency(text, if row.id.is_some() { Column::Id } else { Column::Memo }, layout));
@@ -185,7 +191,8 @@ impl<'a> Source<'a> {
             return Ok(());
         }
         let is_foreign = |code: &str| !currency::denotes(code, asset) && currency::agrees(code, asset) == Some(false);
-        let (titles, memo) = (&self.conventions.declared, self.value(Column::Memo));
+        let titles = &self.conventions.declared;
+        let memo = self.value(Column::Memo);
         let (place, code, flag) = match (titles.last(), layout.position(Column::Memo).filter(|_| !layout.is_named)) {
             (Some((line, code)), _) if titles.iter().all(|(_, code)| is_foreign(code)) => {
                 ("a title", code.as_str(), format!("--skip-lines {line}"))
@@ -248,7 +255,8 @@ fn memo(record: &CsvRecord, layout: &Layout) -> Result<String, Failure> {
 
 fn misplaced_currency(text: &str, column: Column, layout: &Layout) -> Failure {
     let has_payer = layout.position(Column::From).is_some();
-    let (column, first) = (column.name(), if has_payer { "from,to,amount" } else { "to,amount" });
+    let column = column.name();
+    let first = if has_payer { "from,to,amount" } else { "to,amount" };
     let hint = format!(
         "name the columns in a header or with a flag: --columns {first},currency,{column} for a currency, \
          --columns {first},{column},… otherwise"

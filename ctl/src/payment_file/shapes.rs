@@ -48,7 +48,9 @@ impl Shapes {
         for (position, seen) in (at..record.cells.len()).zip(&mut self.columns) {
             let traits @ [is_text, is_number, ..] = traits(record.value(position));
             self.numbers_lead += if position == at { i64::from(is_number) - i64::from(is_text) } else { 0 };
-            seen.iter_mut().zip(traits).for_each(|(seen, has)| *seen |= has);
+            for (seen, has) in seen.iter_mut().zip(traits) {
+                *seen |= has;
+            }
         }
     }
 

@@ -28,7 +28,8 @@ pub fn other_reading(record: &CsvRecord, layout: &Layout) -> Option<String> {
     // An ignored column may well hold a second amount, such as a fee.
     let is_misplaced = matches!(column, Column::Id | Column::Memo) && next.value().contains('.');
     (is_one_number || is_misplaced).then(|| {
-        let (amount, next) = (quoted(amount.value()), quoted(next.value()));
+        let amount = quoted(amount.value());
+        let next = quoted(next.value());
         format!("the amount is read as {amount}, but may be {next}, moved by a comma in an earlier cell")
     })
 }

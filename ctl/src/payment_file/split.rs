@@ -42,7 +42,8 @@ impl<'a> Split<'a> {
     pub fn of(record: &'a CsvRecord, format: &'a RowFormat) -> Option<Self> {
         let at = format.layout.amount_at() + 1;
         let amount = record.cells.get(at - 1).filter(|_| !format.args.allows(Allow::NumberAfterAmount))?;
-        let (written, tail) = (amount.value(), Tail::of(record.cells.get(at)?)?);
+        let written = amount.value();
+        let tail = Tail::of(record.cells.get(at)?)?;
         let column = format.layout.columns.get(at).copied().unwrap_or(Column::Skip);
         let split = Self { record, format, written, head: split_unit(written).0, tail, at, column };
         (!amount.is_quoted && written.ends_with(split.head) && is_number(&split.number()) && split.can_shift(1))
@@ -51,8 +52,10 @@ impl<'a> Split<'a> {
 
     /// Refuses the row if there is evidence of a split for an asset with this many decimals.
     pub fn check(&self, file: &Conventions, decimals: usize) -> Result<(), Failure> {
-        let (others, tail) = (&file.next_column, &self.tail);
-        let (looks, fits) = (self.looks_like_amount(decimals), self.fits(decimals));
+        let others = &file.next_column;
+        let tail = &self.tail;
+        let looks = self.looks_like_amount(decimals);
+        let fits = self.fits(decimals);
         let reason = others.contradicts(self).filter(|_| looks && fits);
         if reason.is_none() && self.is_two_cells(file) {
             return Ok(());
@@ -109,7 +112,8 @@ impl<'a> Split<'a> {
         ambiguities.note(HINT, self.record.line, || {
             let read = |mark| Some(money::read(&self.value(mark)?, amount.asset).ok()?.to_string());
             let readings: Vec<String> = [DecimalMark::Point, DecimalMark::Comma].into_iter().filter_map(read).collect();
-            let (joined, cell) = (quoted(&self.text()), quoted(self.tail.text));
+            let joined = quoted(&self.text());
+            let cell = quoted(self.tail.text);
             let other = if readings.is_empty() { "one amount".to_owned() } else { readings.join(" or ") };
             let role = if self.column == Column::Skip { "ignored cell".to_owned() } else { self.column.name() };
             format!("{joined} is read as {amount} with the {role} {cell}, but may be {other}, split at its comma")
@@ -119,7 +123,8 @@ impl<'a> Split<'a> {
 
     /// The file proves its layout, and the row fits it better as written than joined.
     fn is_two_cells(&self, file: &Conventions) -> bool {
-        let (RowFormat { layout, args, .. }, shapes) = (self.format, &file.next_column.shapes);
+        let RowFormat { layout, args, .. } = self.format;
+        let shapes = &file.next_column.shapes;
         if !layout.is_named || !shapes.is_table(layout.columns.len()) || !self.tail.suffix.is_empty() {
             return false;
         }
@@ -155,7 +160,9 @@ impl<'a> Split<'a> {
 
     /// The text with the cells after the tail that continue it too, as in `1,250,000`.
     fn with_further_groups(&self) -> Option<String> {
-        let (mut text, mut number, mut longest) = (self.text(), self.number(), None);
+        let mut text = self.text();
+        let mut number = self.number();
+        let mut longest = None;
         let tails = self.record.cells[self.at + 1..].iter().map_while(Tail::of).take(8);
         for (count, tail) in (2..).zip(tails).filter(|_| self.tail.suffix.is_empty()) {
             text.extend([self.format.layout.syntax.delimiter].into_iter().chain(tail.text.chars()));
@@ -255,22 +262,26 @@ struct LongNumbers {
 impl NextColumn {
     pub(super) fn note(&mut self, record: &CsvRecord, format: &RowFormat) {
         self.rows += 1;
-        let (at, is_apart) = (format.layout.amount_at() + 1, Split::of(record, format).is_none());
+        let at = format.layout.amount_at() + 1;
+        let is_apart = Split::of(record, format).is_none();
         self.shapes.note(record, at, !is_apart);
-        let (amount, text) = (record.value(at - 1), record.value(at));
+        let amount = record.value(at - 1);
+        let text = record.value(at);
         let number = match text.parse::<u128>() {
             Ok(number) if is_digits(text) => number,
             _ if text.is_empty() => return self.has_blank = true,
             _ => return self.text_width = self.text_width.max(record.cells.len()),
         };
         if self.numbers == 0 {
-            (self.first, self.first_amount) = (number, amount.to_owned());
+            self.first = number;
+            self.first_amount = amount.to_owned();
         } else {
             self.amounts_differ |= amount != self.first_amount;
             self.is_unordered |= number <= self.last;
             self.has_gaps |= number.saturating_sub(self.last) > 1;
         }
-        (self.numbers, self.last) = (self.numbers + 1, number);
+        self.numbers += 1;
+        self.last = number;
         self.has_proof |= is_apart;
         if text.len() <= 3 {
             self.has_short_proof |= is_apart;
@@ -298,8 +309,10 @@ impl NextColumn {
 
     /// Returns why a bare number is out of place in an unproven layout. Only an `id` column or a counter may hold one.
     fn lacks_numbers(&self, &Split { record, format, at, column, .. }: &Split<'_>) -> Option<&'static str> {
-        let (layout, is_id) = (&format.layout, column == Column::Id);
-        let (number, next) = (record.value(at), record.value(at + 1));
+        let layout = &format.layout;
+        let is_id = column == Column::Id;
+        let number = record.value(at);
+        let next = record.value(at + 1);
         // Without a prefix the only row needs an id, and a counter starts at 1.
         let starts_counter = is_id && self.rows == 1 && number == "1" && format.id_prefix.is_none();
         if layout.is_named && record.cells.len() > layout.columns.len() {

@@ -113,9 +113,15 @@ impl Conventions {
 
     fn note_amount(&mut self, text: &str, line: u64) -> Result<(), Failure> {
         match (self.mark, amount::proves(text)) {
-            (None, Some(mark)) => (self.mark, self.mark_line) = (Some(mark), line),
+            (None, Some(mark)) => {
+                self.mark = Some(mark);
+                self.mark_line = line;
+            }
             (Some(known), Some(mark)) if known != mark => {
-                let (text, mark, known, other) = (quoted(text), mark.name(), known.name(), self.mark_line);
+                let text = quoted(text);
+                let mark = mark.name();
+                let known = known.name();
+                let other = self.mark_line;
                 let message = format!("{text} needs a decimal {mark}, but line {other} a decimal {known}");
                 return Err(Failure::usage("bad_amount", message).hint("write all amounts in the same way"));
             }

@@ -95,7 +95,8 @@ struct EncodingClues {
 
 fn copy(input: impl BufRead) -> Result<(Text, EncodingClues), Failure> {
     let mut out = BufWriter::new(SpooledTempFile::new_in(MEMORY_BYTES_MAX, raftbank_os::file::scratch_dir()));
-    let (mut lines, mut clues) = (Lines::new(input), EncodingClues::default());
+    let mut lines = Lines::new(input);
+    let mut clues = EncodingClues::default();
     let mut empty_lines = 0;
     while let Some(line) = lines.bytes()? {
         empty_lines += u64::from(!line.iter().any(u8::is_ascii_alphanumeric));
@@ -140,7 +141,8 @@ impl<R: BufRead> Lines<R> {
     }
 
     fn bytes(&mut self) -> Result<Option<Vec<u8>>, Failure> {
-        let (mut line, number) = (Vec::new(), self.number + 1);
+        let mut line = Vec::new();
+        let number = self.number + 1;
         while line.last() != Some(&b'\n') {
             let buffer = match self.input.fill_buf() {
                 Ok(buffer) => buffer,

@@ -39,7 +39,7 @@ pub async fn text(context: &Context, request: &Request, report: &WriteReport) ->
 
 /// `frozen` has an entry for each row.
 fn table(balances: &[AccountAfter], frozen: &[Option<bool>], is_about_freeze: bool) -> Vec<String> {
-    let balances = Vec::from_iter(balances.iter().filter(|after| !after.name.is_world()));
+    let balances: Vec<_> = balances.iter().filter(|after| !after.name.is_world()).collect();
     let count = shown(balances.len(), BALANCES_SHOWN);
     let rows = balances[..count].iter().zip(frozen).map(|(after, is_frozen)| row(after, *is_frozen, is_about_freeze));
     let mut lines = lines(["", ">", "", ""], rows);
@@ -64,7 +64,7 @@ fn row(after: &AccountAfter, is_frozen: Option<bool>, is_about_freeze: bool) -> 
         (is_frozen == Some(true)).then(|| "frozen".to_owned()),
         (is_frozen == Some(false) && is_about_freeze).then(|| "not frozen".to_owned()),
     ];
-    let notes = Vec::from_iter(notes.into_iter().flatten()).join("  ");
+    let notes = notes.into_iter().flatten().collect::<Vec<_>>().join("  ");
     [name.to_string(), show(state.balance), state.asset.to_string(), notes]
 }
 

@@ -52,9 +52,11 @@ pub async fn send_step(
 
 /// Builds one step, and checks that its amount is not ambiguous.
 pub async fn build_step(context: &Context, write: &WriteArgs, step: NewStep, form: Form) -> Result<Built, Failure> {
-    let (id, steps) = (write.id.id.as_deref().map(request_id).transpose()?, [step]);
+    let id = write.id.id.as_deref().map(request_id).transpose()?;
+    let steps = [step];
     let mut draft = Draft::new(&steps, form);
-    (draft.id, draft.needs_holds) = (id.as_ref(), false);
+    draft.id = id.as_ref();
+    draft.needs_holds = false;
     let built = context.answer(context.node.build(draft)).await.map_err(|failed| not_built(failed.error))?;
     let typed = match &steps[0] {
         NewStep::Transfer { amount, .. } | NewStep::Hold { amount, .. } => Some(amount),
@@ -81,7 +83,8 @@ pub fn not_built(error: ApiError) -> Failure {
 
 /// Sends the result of [`build_step`]. If that is a transaction, the step's number appears only in JSON.
 pub async fn send_built(context: &mut Context, write: WriteArgs, date: DateArg, built: Built) -> Result<(), Failure> {
-    let (is_remainder, operation) = (built.is_remainder, built.into_operation().map_err(|failed| failed.error)?);
+    let is_remainder = built.is_remainder;
+    let operation = built.into_operation().map_err(|failed| failed.error)?;
     let sent = submit(context, write, date, operation, is_remainder).await;
     sent.map_err(|failure| match failure.message.strip_prefix("step 0: ") {
         Some(message) if !context.out.is_json() => Failure { message: message.to_owned(), ..failure },
@@ -142,7 +145,9 @@ async fn confirm_draws(context: &Context, request: &Request, options: WriteOptio
     if report.written.duplicate || report.warnings.is_empty() {
         return Ok(Vec::new());
     }
-    report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    for warning in &report.warnings {
+        note(&format!("warning: {warning}"));
+    }
     if prompt::is_declined("Move the money anyway?", false) { Err(prompt::cancelled()) } else { Ok(report.warnings) }
 }
 
@@ -160,8 +165,11 @@ fn without_outcome(id: &str, error: ApiError, options: WriteOptions) -> Failure 
 
 /// Prints a write that commits, with its warnings, the effects of its steps or its totals, and the balances.
 fn print(context: &Context, text: String, execution: Execution, balances: Vec<String>) {
-    let (body, Execution { report, effects, .. }) = (WrittenBody::from(&execution), execution);
-    report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    let body = WrittenBody::from(&execution);
+    let Execution { report, effects, .. } = execution;
+    for warning in &report.warnings {
+        note(&format!("warning: {warning}"));
+    }
     let effects = match report.entry.as_ref().map(|entry| &entry.request.operation) {
         Some(Operation::Attest(attestation)) => attested(attestation),
         Some(single) if !single.has_steps() => single_effects(single, &effects.unwrap_or_default()),

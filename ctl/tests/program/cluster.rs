@@ -64,7 +64,8 @@ fn new_writes_nothing_if_a_file_exists_or_an_argument_is_wrong() {
         ("a=x.example --expires-in 8d", "usage", "7d"),
     ] {
         let error = &cluster(dir.path(), &format!("new bank {arguments}")).0["error"];
-        assert!(error["code"] == code && error["message"].as_str().unwrap().contains(cause), "{arguments}: {error}");
+        assert!(error["code"] == code, "{arguments}: {error}");
+        assert!(error["message"].as_str().unwrap().contains(cause), "{arguments}: {error}");
         assert_eq!(fs::read_dir(dir.path().join("bank")).unwrap().count(), 1, "{arguments}");
     }
     assert_eq!(fs::read_to_string(dir.path().join("bank/n3.bundle")).unwrap(), "earlier");
@@ -74,7 +75,8 @@ fn new_writes_nothing_if_a_file_exists_or_an_argument_is_wrong() {
 fn only_the_bundles_of_one_cluster_on_one_machine_are_installed_together() {
     let dir = tempfile::tempdir().unwrap();
     let (result, warnings) = cluster(dir.path(), "new one n1=127.0.0.1 n2=127.0.0.1 n3=localhost");
-    assert!(warnings.contains("will not survive") && warnings.contains("one relay at 127.0.0.1:7400"), "{warnings}");
+    assert!(warnings.contains("will not survive"), "{warnings}");
+    assert!(warnings.contains("one relay at 127.0.0.1:7400"), "{warnings}");
     assert!(result["next"][0].as_str().unwrap().ends_with("bankctl cluster install one/*.bundle"), "{result}");
     let mut text = Command::new(env!("CARGO_BIN_EXE_bankctl"));
     text.current_dir(&dir).args(["cluster", "new", "two", "n1=127.0.0.1", "n2=127.0.0.1"]);

@@ -25,10 +25,8 @@ fn codes(output: &Output) -> Vec<String> {
     let text = String::from_utf8_lossy(&output.stdout);
     let code = |line: &str| {
         let object: Value = serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {output:?}"));
-        assert!(
-            object["schema"] == 1 && object["error"]["message"].as_str().is_some_and(|text| text.len() > 9),
-            "{line}"
-        );
+        assert_eq!(object["schema"], 1, "{line}");
+        assert!(object["error"]["message"].as_str().is_some_and(|text| text.len() > 9), "{line}");
         object["error"]["code"].as_str().unwrap().to_owned()
     };
     text.lines().map(code).collect()

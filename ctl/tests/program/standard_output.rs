@@ -15,7 +15,8 @@ fn full_disk_fails_with_its_cause() {
         let full = File::options().write(true).open("/dev/full").unwrap();
         let output = bankctl(words, full.into());
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(1) && stderr.contains("No space left on device"), "{words:?}: {output:?}");
+        assert_eq!(output.status.code(), Some(1), "{words:?}: {output:?}");
+        assert!(stderr.contains("No space left on device"), "{words:?}: {output:?}");
     }
 }
 
@@ -39,5 +40,6 @@ fn each_line_of_standard_error_is_one_write() {
     let mut buffer = [0; 4_096];
     let length = writes.recv(&mut buffer).unwrap();
     let first = String::from_utf8_lossy(&buffer[..length]);
-    assert!(first.starts_with("error: ") && first.ends_with('\n'), "{first:?}");
+    assert!(first.starts_with("error: "), "{first:?}");
+    assert!(first.ends_with('\n'), "{first:?}");
 }

@@ -222,7 +222,8 @@ balance = 100
             ("name =".to_owned(), "genesis.toml"),
         ] {
             let message = load(&text).expect_err("must be refused");
-            assert!(message.contains(word) && message.contains("genesis.toml"), "{word:?} missing in {message:?}");
+            assert!(message.contains(word), "{word:?} missing in {message:?}");
+            assert!(message.contains("genesis.toml"), "{word:?} missing in {message:?}");
             assert!(!message.contains('\n'), "{message:?}");
         }
     }
@@ -251,7 +252,8 @@ balance = 100
 
     #[test]
     fn salt_changes_the_cluster_id() {
-        let (a, b) = (load(GOOD).expect("valid"), load(&GOOD.replace("a salt", "b salt")).expect("valid"));
+        let a = load(GOOD).expect("valid");
+        let b = load(&GOOD.replace("a salt", "b salt")).expect("valid");
         assert_ne!(a.cluster_id, b.cluster_id);
     }
 }

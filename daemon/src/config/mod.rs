@@ -255,12 +255,14 @@ impl Settings for Config {
         }
         self.check_timers()?;
         self.storage.check()?;
-        let (requests, bytes) = (self.batch.requests_max, self.batch.bytes_max);
+        let requests = self.batch.requests_max;
+        let bytes = self.batch.bytes_max;
         if !(1..=BLOCK_REQUESTS_MAX).contains(&requests) {
             return Err(format!("batch.requests_max = {requests} is not in 1..={BLOCK_REQUESTS_MAX}"));
         }
         // A block must hold the largest request, and stay below the largest block with its outcomes and lengths.
-        let (min, max) = (BATCH_BYTES_MIN, BLOCK_BYTES_MAX / 2);
+        let min = BATCH_BYTES_MIN;
+        let max = BLOCK_BYTES_MAX / 2;
         if !(min..=max).contains(&bytes) {
             return Err(format!("batch.bytes_max = {bytes} is not in {min}..={max}"));
         }

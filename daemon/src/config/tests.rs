@@ -173,7 +173,8 @@ fn batches_are_bounded() {
 #[test]
 fn format_3_relay_address_is_an_alias_of_addresses() {
     let old = include_str!("../../../tests/releases/0.2.0-early/etc/raftbankd.toml");
-    let (former, current) = (("RAFTBANKD_RELAY__ADDRESS", "a:1"), ("RAFTBANKD_RELAY__ADDRESSES", "b:2,c:3"));
+    let former = ("RAFTBANKD_RELAY__ADDRESS", "a:1");
+    let current = ("RAFTBANKD_RELAY__ADDRESSES", "b:2,c:3");
     let relays = |text: &str, variables: &[_]| load(text, variables).expect("valid").relay.addresses;
     assert_eq!(relays(old, &[]), ["127.0.0.1:7400"]);
     assert_eq!(relays(old, &[former]), ["a:1"]);

@@ -103,11 +103,10 @@ mod tests {
         let failure = check(dir.path()).expect_err("flagged");
         assert_eq!(failure.exit_code(), 6);
         let text = failure.to_string();
-        assert!(
-            text.contains("block 7 is not what this node computed.") && text.contains("bankctl member add"),
-            "{text}"
-        );
-        assert!(text.contains("restore a backup") && !text.contains("something later"), "{text}");
+        assert!(text.contains("block 7 is not what this node computed."), "{text}");
+        assert!(text.contains("bankctl member add"), "{text}");
+        assert!(text.contains("restore a backup"), "{text}");
+        assert!(!text.contains("something later"), "{text}");
         assert!(read(dir.path()).expect("readable").is_some());
     }
 
@@ -118,7 +117,9 @@ mod tests {
                       corrupt: LsmTreeError: Io(Custom { kind: StorageFull, … }); move the directory aside";
         write(dir.path(), reason).expect("written");
         let text = check(dir.path()).expect_err("flagged").to_string();
-        assert!(text.contains("--verify") && text.contains("/corrupt and start") && !text.contains("aside"), "{text}");
+        assert!(text.contains("--verify"), "{text}");
+        assert!(text.contains("/corrupt and start"), "{text}");
+        assert!(!text.contains("aside"), "{text}");
     }
 
     #[test]

@@ -34,7 +34,7 @@ fn parse(text: &str) -> Option<Fork> {
 /// Stores a fork durably.
 pub fn write(data_dir: &Path, fork: &Fork) -> Result<(), Failure> {
     let height = fork.last_common.map(|height| height.to_string());
-    let words = Vec::from_iter(height.iter().chain(&fork.others).map(String::as_str));
+    let words: Vec<_> = height.iter().chain(&fork.others).map(String::as_str).collect();
     super::write_new(data_dir, FILE_NAME, format!("{}\n", words.join(" ")).as_bytes())
 }
 

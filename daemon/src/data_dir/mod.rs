@@ -61,7 +61,8 @@ pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option
     if args.join.is_some() || !args.rejoin || resumes {
         return Ok(args.join.clone());
     }
-    let (node, key) = (&config.node.id, node_key::public(key));
+    let node = &config.node.id;
+    let key = node_key::public(key);
     let path = args.config.with_file_name(format!("{node}.join"));
     if exists(&path) {
         return Ok(Some(path));
@@ -77,7 +78,9 @@ pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option
 pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path>) -> Result<GenesisBlock, Failure> {
     let join = read(path)?.ok_or_else(|| Failure::Usage(format!("{}: no such file", path.display())))?;
     if join.node != config.node.id {
-        let (path, node, id) = (path.display(), &join.node, &config.node.id);
+        let path = path.display();
+        let node = &join.node;
+        let id = &config.node.id;
         return Err(Failure::Usage(format!(
             "{path} was issued for {node}, but this node is {id}: correct node.id or use this node's join file"
         )));
@@ -93,10 +96,13 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
         )));
     }
     first_use::check(config, Some(&join), join.members.identity(join.genesis.hash()), join.number, key)?;
-    let (genesis, dir) = (GenesisBlock::of_block(join.genesis.clone())?, &config.node.data_dir);
+    let genesis = GenesisBlock::of_block(join.genesis.clone())?;
+    let dir = &config.node.data_dir;
     // Without a copy, this clears away what an interrupted run with one has left.
     if copy.is_some() || Staged::find(dir).is_some() {
-        copy.iter().try_for_each(|copy| staging::check_outside(dir, "joining", copy))?;
+        if let Some(copy) = &copy {
+            staging::check_outside(dir, "joining", copy)?;
+        }
         staging::create(dir, "joining", |staged| {
             match copy {
                 Some(copy) => adopt(staged, config, &join, copy)?,
@@ -151,7 +157,8 @@ pub fn keep_genesis(dir: &Path, block: &Block) -> Result<(), Failure> {
 
 /// Returns block 0 of a data directory that [keeps it](keep_genesis).
 pub fn kept_genesis(config: &Config) -> Result<Option<GenesisBlock>, Failure> {
-    let (dir, path) = (&config.node.data_dir, config.node.data_dir.join(GENESIS_NAME));
+    let dir = &config.node.data_dir;
+    let path = config.node.data_dir.join(GENESIS_NAME);
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),

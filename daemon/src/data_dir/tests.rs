@@ -30,7 +30,8 @@ fn config(dir: &Path, id: &str) -> Config {
 #[test]
 fn init_creates_the_directory_once() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (config, genesis) = (config(dir.path(), "n2"), genesis());
+    let config = config(dir.path(), "n2");
+    let genesis = genesis();
     init(&config, &genesis, &[key(2)]).expect("created");
     let meta = SledStore::meta(&config.node.data_dir).expect("readable");
     assert_eq!((meta.cluster_id, meta.node.as_str(), meta.number), (genesis.cluster_id, "n2", 2));
@@ -43,7 +44,8 @@ fn init_creates_the_directory_once() {
 
 #[test]
 fn each_directory_gets_its_own_incarnation() {
-    let (a, b) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
+    let a = tempfile::tempdir().expect("a directory");
+    let b = tempfile::tempdir().expect("a directory");
     let number = |dir: &Path| {
         let config = config(dir, "n1");
         init(&config, &genesis(), &[key(1)]).expect("created");
@@ -69,7 +71,9 @@ fn init_requires_a_member_with_its_key() {
 #[test]
 fn joining_member_is_created_from_its_join_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (config, genesis, file) = (config(dir.path(), "n3"), genesis(), dir.path().join("n3.join"));
+    let config = config(dir.path(), "n3");
+    let genesis = genesis();
+    let file = dir.path().join("n3.join");
     let founders = Members::founders(&genesis.members);
     let add_again = MemberChange::Add { name: config.node.id.clone(), key: node_key::public(&key(3)), votes: true };
     // A join file omits the earlier voters.
@@ -85,7 +89,8 @@ fn joining_member_is_created_from_its_join_file() {
     };
     let refused = |config: &Config, member: u8, word: &str| {
         let failure = join(config, &file, &[key(member)], None).expect_err("refused");
-        assert!(failure.exit_code() == 2 && failure.to_string().contains(word), "{failure}");
+        assert_eq!(failure.exit_code(), 2, "{failure}");
+        assert!(failure.to_string().contains(word), "{failure}");
         assert!(!config.node.data_dir.exists(), "nothing was created");
     };
     refused(&config, 3, "no such file");

@@ -49,7 +49,9 @@ pub fn run(
         )),
         error => refusal(donor.dir, &error.to_string()),
     })?;
-    adopted.iter().try_for_each(|_| unverified::set(staged))?;
+    if adopted.is_some() {
+        unverified::set(staged)?;
+    }
     Ok(adopted)
 }
 

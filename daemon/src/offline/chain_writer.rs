@@ -50,7 +50,8 @@ impl ChainWriter {
         let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
         let (store, reader, opened) =
             SledStore::open_watched(dir, &expected, config.storage.limits(), |_| ()).map_err(of_store)?;
-        let (dir, mut state) = (dir.to_owned(), opened.state);
+        let dir = dir.to_owned();
+        let mut state = opened.state;
         state.set_secret(Seed(rand::random()));
         let index = opened.durable.last_index;
         let term = opened.durable.hard.term;
@@ -141,7 +142,8 @@ impl ChainWriter {
 
     fn push(&mut self, term: u64, entry: Option<Entry>, members: Option<Box<Members>>, done: Option<(u64, Delta)>) {
         let index = self.index + 1;
-        (self.index, self.term) = (index, term);
+        self.index = index;
+        self.term = term;
         self.records.push(Record { index, term, entry, members });
         let (height, delta) = done.unzip();
         self.applied.push(StateWrite { index, term, height, delta });

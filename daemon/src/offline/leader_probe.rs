@@ -98,9 +98,10 @@ pub fn listen_as(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Has
             return Ok(Heard::default());
         }
     };
-    let configured = Vec::from_iter(addresses.into_iter().map(|address| Configured { address, origin: Origin::Seed }));
+    let configured: Vec<_> =
+        addresses.into_iter().map(|address| Configured { address, origin: Origin::Seed }).collect();
     let known = relay_file::read(&dir.join(RELAYS_NAME));
-    let keys = Vec::from_iter(keys.iter().map(SignerKey::decryption_key));
+    let keys: Vec<_> = keys.iter().map(SignerKey::decryption_key).collect();
     let mut links = Vec::new();
     for address in known.dialled(&configured) {
         links.push(LinkConfig::new(address, secret.clone(), keys.clone()));
@@ -124,7 +125,7 @@ pub fn listen_as(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Has
 
 async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, timers: &Timers) -> Heard {
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
-    let addresses = Vec::from_iter(configs.iter().map(|config| config.address.clone()));
+    let addresses: Vec<_> = configs.iter().map(|config| config.address.clone()).collect();
     let mut links = Vec::new();
     for (index, config) in configs.into_iter().enumerate() {
         links.push(spawn_link(config, Introduction::new(hello.clone()), index, sender.clone()));
@@ -196,7 +197,7 @@ fn announcement_in(frame: Vec<u8>) -> Option<(Standing, Option<LogEnd>)> {
 /// Returns a leader that does without the stopped member. Its own claim is not enough at first, because a leader notices
 /// the loss of its quorum only after an election timeout.
 fn leader(roster: &Roster, beacons: &BTreeMap<MemberNumber, Beacon>) -> Option<Sighting> {
-    let voters = Vec::from_iter(roster.members.iter().filter(|member| member.votes));
+    let voters: Vec<_> = roster.members.iter().filter(|member| member.votes).collect();
     for member in &roster.members {
         let Some(beacon) = beacons.get(&member.number) else { continue };
         if beacon.standing.role != NodeRole::Leader {

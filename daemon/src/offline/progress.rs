@@ -50,7 +50,8 @@ impl ProgressLine {
         } else {
             output::note(line)
         }
-        (self.shown, self.is_line_open) = (Instant::now(), self.is_terminal);
+        self.shown = Instant::now();
+        self.is_line_open = self.is_terminal;
     }
 }
 

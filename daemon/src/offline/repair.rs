@@ -76,7 +76,9 @@ fn repair(config: &Config, genesis: &GenesisBlock) -> Result<u64, StoreError> {
     let limits = config.storage.limits();
     let (store, reader, opened) =
         SledStore::open_watched(&config.node.data_dir, &expected, limits, progress::of_opening())?;
-    opened.notes.iter().for_each(|note| output::note(format_args!("warning: {note}")));
+    for note in &opened.notes {
+        output::note(format_args!("warning: {note}"));
+    }
     drop(opened);
     let mut progress = ProgressLine::new("checked", Some(reader.applied().1));
     let mut blocks = 0;

@@ -105,7 +105,8 @@ fn create_inside<T>(
     let failed = || Failure::io(format!("writing to {}", dir.display()));
     let handle = File::open(dir).map_err(Failure::io(format!("opening {}", dir.display())))?;
     let is_busy = matches!(handle.try_lock(), Err(fs::TryLockError::WouldBlock));
-    let (staged, marker) = (dir.join(INSIDE), dir.join(UNFINISHED));
+    let staged = dir.join(INSIDE);
+    let marker = dir.join(UNFINISHED);
     let mut found = names(dir).map_err(Failure::io(format!("listing {}", dir.display())))?;
     found.retain(|name| name != LOST_AND_FOUND && name != INSIDE);
     // Only a run that was interrupted while it moved its files up leaves both.
@@ -129,7 +130,9 @@ fn create_inside<T>(
     let move_up = || {
         File::create_new(&marker)?;
         handle.sync_all()?;
-        names(&staged)?.iter().try_for_each(|name| fs::rename(staged.join(name), dir.join(name)))?;
+        for name in &names(&staged)? {
+            fs::rename(staged.join(name), dir.join(name))?;
+        }
         handle.sync_all()?;
         fs::remove_file(&marker)?;
         handle.sync_all()?;
@@ -240,7 +243,8 @@ mod tests {
 
     #[test]
     fn unfinished_work_is_recognized_from_its_beginning_to_its_end() {
-        let (parent, mounted) = (volume(), volume());
+        let parent = volume();
+        let mounted = volume();
         for dir in [&parent.path().join("n.1"), mounted.path()] {
             refuse_unfinished(dir).unwrap();
             create(dir, "restoring", |staged| {

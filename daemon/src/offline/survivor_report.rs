@@ -18,7 +18,7 @@ pub fn run(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resul
     corruption_flag::check(&config.node.data_dir)?;
     let member = StoppedMember::read(config, genesis.cluster_id).map_err(of_store)?;
     let own = member.meta.number;
-    let others = Vec::from_iter(member.members.iter().filter(|(number, _)| *number != own));
+    let others: Vec<_> = member.members.iter().filter(|(number, _)| *number != own).collect();
     let heard = match others.is_empty() {
         true => Heard::default(),
         false => leader_probe::listen_as(config, keys, &member.meta, member.identity)?,
@@ -40,7 +40,7 @@ pub fn run(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resul
     }
     peers.sort_by(|one, other| one.name.cmp(&other.name));
     let voters = member.members.iter().filter(|(_, member)| member.role == MemberRole::Voter);
-    let voters = Vec::from_iter(voters.map(|(number, _)| number));
+    let voters: Vec<_> = voters.map(|(number, _)| number).collect();
     let available = voters.iter().filter(|voter| **voter == own || heard.beacons.contains_key(voter)).count();
     let tip = &member.tip;
     Ok(SurvivorReport {

@@ -96,7 +96,8 @@ mod tests {
         std::fs::create_dir(dir.path().join("sled")).expect("created");
         std::fs::write(dir.path().join("sled/db"), [0; 5_000]).expect("written");
         let found = figures(dir.path()).expect("a file system");
-        assert!(found.used_bytes >= 5_000 && found.total_bytes >= found.free_bytes, "{found:?}");
+        assert!(found.used_bytes >= 5_000, "{found:?}");
+        assert!(found.total_bytes >= found.free_bytes, "{found:?}");
         assert_eq!(figures(&dir.path().join("missing")), None);
     }
 

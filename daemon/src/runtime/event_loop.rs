@@ -98,7 +98,8 @@ enum Wakeup {
 impl EventLoop {
     async fn run(&mut self) -> Result<NodeExit, Failure> {
         self.review_relays(Instant::now());
-        let (mut swept, mut lag_log) = (Instant::now(), LagLog::default());
+        let mut swept = Instant::now();
+        let mut lag_log = LagLog::default();
         loop {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {
                 return Ok(ended);

@@ -57,7 +57,7 @@ impl RelayRequests {
             responder.finish(&ApiError::new(FailKind::NotExecuted, "overloaded", message).into());
             return;
         };
-        let links = Vec::from_iter(paths.links().map(|(address, link)| (address.to_owned(), link.clone())));
+        let links: Vec<_> = paths.links().map(|(address, link)| (address.to_owned(), link.clone())).collect();
         tokio::spawn(async move {
             let relay = choose(&links).await;
             // A client that has given up must not be surprised by its change later.
@@ -77,7 +77,7 @@ fn active(paths: &Paths, node: &Node) -> Vec<Finding> {
     let reported = paths.links().filter_map(|(_, link)| link.faults());
     // A relay without a quorum changes its faults under the same version.
     let Some(faults) = reported.max_by_key(|faults| (faults.version, faults.set.len())) else { return Vec::new() };
-    let members = Vec::from_iter(node.members().iter().map(|(_, member)| member.name.to_string()));
+    let members: Vec<_> = node.members().iter().map(|(_, member)| member.name.to_string()).collect();
     injected::findings(&faults.partition(&members), &faults.links())
 }
 
@@ -117,7 +117,7 @@ fn no_relay(links: &[(String, LinkSender)]) -> ApiError {
         Some(_) => format!("{address} is too old, so run the command on its machine"),
         None => format!("{address} is not connected"),
     };
-    let causes = Vec::from_iter(links.iter().map(describe)).join("; ");
+    let causes = links.iter().map(describe).collect::<Vec<_>>().join("; ");
     ApiError::new(FailKind::NotExecuted, "unreachable", format!("the node cannot pass this on to a relay: {causes}"))
 }
 
@@ -131,6 +131,8 @@ fn sanitized(mut reply: RelayReply) -> RelayReply {
         }
         RelayReply::Status(_) | RelayReply::Diagnosis(_) => Vec::new(),
     };
-    texts.into_iter().for_each(|text| *text = printable(text, TEXT_BYTES_MAX));
+    for text in texts {
+        *text = printable(text, TEXT_BYTES_MAX);
+    }
     reply
 }

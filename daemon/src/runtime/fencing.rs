@@ -121,7 +121,8 @@ mod tests {
     fn former_number_is_another_process_only_if_it_stays_alive() {
         let start = Instant::now();
         let mut process = ProcessNumber { current: 1, former: VecDeque::new() };
-        assert!(!process.is_other(1, start) && process.is_other(9, start));
+        assert!(!process.is_other(1, start));
+        assert!(process.is_other(9, start));
         process.replace(3);
         process.replace(2);
         let much_later = start + 100 * LAST_FRAMES;

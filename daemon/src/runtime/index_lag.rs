@@ -52,9 +52,7 @@ mod tests {
         let behind = |seconds| finding(Some(Lag { delay: Duration::from_secs(seconds), blocks: 1_200 }));
         assert_eq!((finding(None), behind(7)), (None, None));
         let found = behind(21).expect("a finding");
-        assert!(
-            found.check == "data.index" && found.message.contains("21 s behind the log (1,200 blocks"),
-            "{found:?}"
-        );
+        assert_eq!(found.check, "data.index", "{found:?}");
+        assert!(found.message.contains("21 s behind the log (1,200 blocks"), "{found:?}");
     }
 }

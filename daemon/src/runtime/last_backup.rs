@@ -34,7 +34,7 @@ pub fn write(data_dir: &Path, height: u64) -> io::Result<()> {
     write_record(&data_dir.join(BACKUP), height)?;
     if interval_ms >= INTERVAL_MS_MIN {
         let recent = [interval_ms].into_iter().chain(intervals(data_dir)).take(INTERVALS_KEPT);
-        write_record(&data_dir.join(INTERVALS), Vec::from_iter(recent.map(|ms| ms.to_string())).join(","))?;
+        write_record(&data_dir.join(INTERVALS), recent.map(|ms| ms.to_string()).collect::<Vec<_>>().join(","))?;
     }
     if read_verification(data_dir).is_none() { write_verification(data_dir, None) } else { Ok(()) }
 }

@@ -26,7 +26,9 @@ impl Lookups {
     /// Starts the threads, which end when this is dropped.
     pub fn start(index: Index, to_loop: &tokio::sync::mpsc::Sender<WorkerEvent>) -> std::io::Result<Self> {
         let start = |name: &str| {
-            let ((jobs, queue), index, to_loop) = (mpsc::channel(), index.clone(), to_loop.clone());
+            let (jobs, queue) = mpsc::channel();
+            let index = index.clone();
+            let to_loop = to_loop.clone();
             let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
                 for Lookup { job, ids, .. } in queue {
                     let view = index.view();

@@ -113,7 +113,8 @@ fn log(notice: &Notice, node: &Node, is_brief: bool) {
         Notice::Committed { height, hash, requests, balances, .. } => {
             tracing::debug!(height, %hash, requests, "block committed");
             for (account, before, after) in balances {
-                let (account, unit) = (account.as_str(), after.asset);
+                let account = account.as_str();
+                let unit = after.asset;
                 let asset = (!unit.is_none()).then(|| unit.code());
                 let after = unit.show(after.balance);
                 match before.map(|before| unit.show(before)) {

@@ -165,7 +165,7 @@ impl Relays {
             secret: self.template.secret.clone(),
             software: concat!("raftbankd/", env!("CARGO_PKG_VERSION")).to_owned(),
         };
-        let asked = Vec::from_iter(addresses.into_iter().map(|address| tokio::spawn(ask(inquiry.clone(), address))));
+        let asked: Vec<_> = addresses.into_iter().map(|address| tokio::spawn(ask(inquiry.clone(), address))).collect();
         tokio::spawn(async move {
             let mut problems = Vec::new();
             for answer in asked {

@@ -135,7 +135,8 @@ impl Scrubber {
 
     /// Returns the usage of the data directory. Reads the disk.
     pub fn status(&self) -> Result<StorageReply, StoreError> {
-        let ((ranges, log_bytes), index) = (self.reader.log_usage(), self.reader.index().usage().map_err(of_index)?);
+        let (ranges, log_bytes) = self.reader.log_usage();
+        let index = self.reader.index().usage().map_err(of_index)?;
         Ok(StorageReply {
             ranges,
             log_bytes,

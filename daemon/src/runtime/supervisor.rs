@@ -35,8 +35,9 @@ impl StatusLine {
     /// Reads the node's current state.
     pub fn of(node: &Node) -> Self {
         let (role, leader, term) = node.role();
-        let (serving, finding, height) =
-            (node.has_leader(), node.findings().into_iter().next(), node.state().tip().height);
+        let serving = node.has_leader();
+        let finding = node.findings().into_iter().next();
+        let height = node.state().tip().height;
         Self { role, leader, serving, finding, term, height }
     }
 
@@ -129,7 +130,8 @@ mod tests {
     use super::{StatusLine, Supervisor};
 
     fn status_line(role: Role, leader: Option<u16>, finding: Option<&str>) -> StatusLine {
-        let (leader, finding) = (leader.map(NodeId), finding.map(|message| Finding::note("a.b", message)));
+        let leader = leader.map(NodeId);
+        let finding = finding.map(|message| Finding::note("a.b", message));
         StatusLine { role, leader, serving: leader.is_some(), finding, term: 7, height: 1_204 }
     }
 
@@ -150,7 +152,8 @@ mod tests {
     #[test]
     fn transitions_are_reported_at_once_and_heights_once_a_second() {
         let mut status = Supervisor::new(Instant::now());
-        let (follower, now) = (status_line(Role::Follower, Some(1), None), Instant::now());
+        let follower = status_line(Role::Follower, Some(1), None);
+        let now = Instant::now();
         assert!(status.is_due(&follower, now));
         status.shown = Some((follower.clone(), now));
         assert!(!status.is_due(&follower, now + Duration::from_secs(60)));

@@ -112,7 +112,8 @@ pub async fn run_node(
         ..ServerConfig::new(SOFTWARE)
     };
     let server = socket::spawn(bound, server_config, requests);
-    let (join, rights) = (JoinSettings { secret, genesis }, Rights::new(config.node.gateways));
+    let join = JoinSettings { secret, genesis };
+    let rights = Rights::new(config.node.gateways);
     let lookups =
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())

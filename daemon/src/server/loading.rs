@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn extends_the_timeout_every_five_seconds() {
-        let (mut loading, start) = (StartupProgress::default(), Instant::now());
+        let mut loading = StartupProgress::default();
+        let start = Instant::now();
         // Four updates a second for half a minute.
         let extensions = (0..120_u64).filter(|quarter| {
             let now = start + Duration::from_millis(quarter * 250);
@@ -93,7 +94,8 @@ mod tests {
 
     #[test]
     fn long_silent_step_extends_at_once_and_merge_keeps_extending() {
-        let (mut loading, start) = (StartupProgress::default(), Instant::now());
+        let mut loading = StartupProgress::default();
+        let start = Instant::now();
         let merging = Progress::Writing { what: "merging index segments", bytes: 3 << 20 };
         assert_eq!(loading.extension(&merging, start), Some(EXTENSION));
         assert_eq!(loading.extension(&Progress::Opening { bytes: 1 << 20 }, start), None);

@@ -133,7 +133,8 @@ fn announce(config: &Config, genesis: &GenesisBlock, reader: &SledReader, opened
 
 /// `SIGHUP` reloads only `[log]`. An invalid configuration changes nothing.
 fn watch_signals(args: &Args, logging: &Logging, to_loop: mpsc::Sender<WorkerEvent>) -> Result<(), Failure> {
-    let (path, logging) = (args.config.clone(), logging.clone());
+    let path = args.config.clone();
+    let logging = logging.clone();
     let reload = move || {
         let log = Config::load(&path)?.log;
         logging.reload(log.level, &log.dir)?;

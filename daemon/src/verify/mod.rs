@@ -177,8 +177,10 @@ fn check_block<R: Reader>(
         }
     };
     let tip = verifier.state().tip();
-    (report.height, report.head) = (tip.height, tip.hash);
-    (report.blocks, report.transactions) = (verifier.blocks(), verifier.transactions());
+    report.height = tip.height;
+    report.head = tip.hash;
+    report.blocks = verifier.blocks();
+    report.transactions = verifier.transactions();
     report.problem = check_checkpoint(verifier.state().log(), against).err();
     report.contradicted = report.problem.is_some();
     if report.problem.is_none() {
@@ -209,7 +211,8 @@ fn check_checkpoint(log: &LogTree, against: Option<&ExpectedCheckpoint>) -> Resu
 /// Compares the log tree nodes that the last block completed with the stored ones.
 fn check_log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), String>, StoreError> {
     for node in verifier.log_nodes() {
-        let (level, index) = (node.level, node.index);
+        let level = node.level;
+        let index = node.index;
         match reader.log_node(level, index) {
             Ok(Some(hash)) if hash == node.hash => {}
             Ok(stored) => {
@@ -245,7 +248,8 @@ fn execute<'a>(
     };
     let executed = match verifier {
         Some(verifier) => {
-            let (state, requests) = (verifier.state(), || block.entries.iter().map(|entry| &entry.request));
+            let state = verifier.state();
+            let requests = || block.entries.iter().map(|entry| &entry.request);
             let fetched = match state.archived() {
                 Some(as_of) => {
                     Fetched { asked: state.lookup(requests()), ..reader.fetch(state.references(requests()), as_of)? }

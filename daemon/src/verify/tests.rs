@@ -192,7 +192,8 @@ fn checkpoint_exposes_a_truncated_or_rewritten_chain() {
         for checkpoint in &checkpoints[5..] {
             let problem = verify_against(&left, Some(*checkpoint)).problem.expect("found");
             let expected = format!("the checkpoint covers {} blocks, but this chain has only 5", checkpoint.size);
-            assert!(problem.contains(&expected) && problem.contains("truncated or rolled back"), "{problem}");
+            assert!(problem.contains(&expected), "{problem}");
+            assert!(problem.contains("truncated or rolled back"), "{problem}");
         }
     }
     // Another chain of the same genesis block: rewritten from block 3 on.

@@ -133,7 +133,8 @@ async fn list(
 ) -> Result<Json<AccountsPage>, Problem> {
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
     let after = query.after.as_deref().map(account).transpose()?.map(|name| name.to_string()).unwrap_or_default();
-    let (limit, rights) = (u32::try_from(limit).unwrap_or(u32::MAX), &caller.token.rights);
+    let limit = u32::try_from(limit).unwrap_or(u32::MAX);
+    let rights = &caller.token.rights;
     let at = past_moment(&caller, query.at.as_deref()).await?;
     let prefix = query.prefix.filter(|prefix| !prefix.is_empty());
     let prefix = prefix.as_deref().map(account).transpose()?;
@@ -159,9 +160,11 @@ async fn list(
 
 /// One page of the trial balance at a point in the past.
 async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: When) -> Result<AccountPage, Problem> {
-    let (client, _permit) = (caller.client(), caller.long_read().await?);
+    let client = caller.client();
+    let _permit = caller.long_read().await?;
     client.catch_up().await?;
-    let (mut rows, mut more) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut more = 0;
     let scan = client.scan_accounts(
         ScanAt::Past(at),
         |_, _| {},
@@ -191,7 +194,8 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
 async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<Response, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
-    let (client, lookup) = (caller.client(), |error| Problem::from(error).of_lookup());
+    let client = caller.client();
+    let lookup = |error| Problem::from(error).of_lookup();
     let Some(at) = past_moment(&caller, at.as_deref()).await? else {
         let mut body = BalanceBody::from(&client.account_details(&account, false).await.map_err(lookup)?);
         // An account's metadata comes from control requests.
@@ -221,7 +225,7 @@ async fn history(
     let page = caller.client().history_page(&account, query.order == Some(Order::Desc), after, limit).await;
     let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut page.postings);
-    let mut postings = Vec::from_iter(page.postings.iter().map(|posting| PostingBody::new(posting, page.asset)));
+    let mut postings: Vec<_> = page.postings.iter().map(|posting| PostingBody::new(posting, page.asset)).collect();
     Rights::tidy_postings(&mut postings);
     let next = page.next.map(|(height, index)| Position { height, index }.to_string());
     Ok(json(&HistoryPage { account: name, postings, next }, None))

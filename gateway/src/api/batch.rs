@@ -123,24 +123,32 @@ async fn batch(
         let mut requests = Vec::new();
         let mut warnings = build(&app, &caller, &rows, notation, &mut |request| requests.push(request)).await?;
         let mut results = Box::pin(dry_run(&caller, &rows, requests)).await?;
-        results.iter_mut().enumerate().for_each(|(row, result)| result.warn(warnings.remove(&row).unwrap_or_default()));
-        results.iter_mut().for_each(|result| result.warn(mode.warning()));
+        for (row, result) in results.iter_mut().enumerate() {
+            result.warn(warnings.remove(&row).unwrap_or_default());
+        }
+        for result in &mut results {
+            result.warn(mode.warning());
+        }
         let misdating = date_warning(&caller).await;
-        results.iter_mut().for_each(|result| result.warn(misdating.clone()));
+        for result in &mut results {
+            result.warn(misdating.clone());
+        }
         return Ok(json(&Results { results }, Some(permit)));
     }
     let Encoded { parts, rejections, mut warnings } = encode(&app, &caller, &rows, notation).await?;
     let (sent, misdating) = tokio::join!(send(&caller, parts), date_warning(&caller));
     // One result for each row that was not rejected.
     let (sent, culprits) = sent?;
-    let (mut sent, mut culprits) = (sent.into_iter(), culprits.into_iter());
+    let mut sent = sent.into_iter();
+    let mut culprits = culprits.into_iter();
     let mut outcome = |row: &Row<'_>| -> Result<WrittenBody, Problem> {
         let written = sent.next().unwrap_or_else(|| Err(missing()))?;
         Problem::unless_committed(&written).map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
         Ok(WrittenBody::new(&row.id, &written, &[]))
     };
     // `Results`, serialised row by row: a list of them would be three times the size of the JSON.
-    let (mut bytes, mut statuses) = (Vec::with_capacity(rows.len() * RESULT_BYTES), Vec::with_capacity(rows.len()));
+    let mut bytes = Vec::with_capacity(rows.len() * RESULT_BYTES);
+    let mut statuses = Vec::with_capacity(rows.len());
     bytes.extend_from_slice(br#"{"results":["#);
     for (row, rejection) in rows.iter().zip(rejections) {
         let outcome = rejection.map_or_else(|| outcome(row), |problem| Err(*problem));
@@ -217,7 +225,8 @@ struct Encoded {
 
 /// Checks and encodes each row.
 async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: &Notation) -> Result<Encoded, Problem> {
-    let (mut parts, mut bytes) = (vec![Many::default()], Vec::new());
+    let mut parts = vec![Many::default()];
+    let mut bytes = Vec::new();
     let mut push = |request: &Request| {
         bytes.clear();
         request.encode_into(&mut bytes);
@@ -239,7 +248,9 @@ async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: &Notatio
 /// # Errors
 /// The first part fails, so nothing else was sent.
 async fn send(caller: &Caller, parts: Vec<Many>) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
-    let (mut results, mut culprits, mut failed) = (Vec::new(), Vec::new(), false);
+    let mut results = Vec::new();
+    let mut culprits = Vec::new();
+    let mut failed = false;
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
         let count = part.len();
         let sent = match failed {
@@ -274,12 +285,14 @@ async fn dry_run(
     rows: &[Row<'_>],
     requests: Vec<Result<Request, Problem>>,
 ) -> Result<Vec<RowResult>, Problem> {
-    if rows.len() > STEPS_MAX || BTreeSet::from_iter(rows.iter().map(|row| &row.id)).len() < rows.len() {
+    if rows.len() > STEPS_MAX || rows.iter().map(|row| &row.id).collect::<BTreeSet<_>>().len() < rows.len() {
         let why = format!("a dry run takes up to {STEPS_MAX} transfers, and their ids must differ");
         return Err(Problem::usage("bad_batch", why));
     }
     let client = caller.client();
-    let (mut results, mut steps, mut free_id) = (Vec::new(), Vec::new(), None);
+    let mut results = Vec::new();
+    let mut steps = Vec::new();
+    let mut free_id = None;
     for (row, request) in rows.iter().zip(requests) {
         results.push(match request {
             Err(problem) => Err(problem),
@@ -346,7 +359,8 @@ fn missing() -> ApiError {
 
 impl Row<'_> {
     fn write<'a>(&self, caller: &'a Caller, facts: &Facts) -> Result<Write<'a>, Problem> {
-        let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
+        let id = request_id(&self.id)?;
+        let date = day(self.date.as_deref())?;
         let step =
             NewStep::transfer(&*self.from, &*self.to, self.amount.clone(), self.asset.clone(), self.memo.clone());
         let write = Write::from_facts(caller, &id, date, &[step], Form::Single, facts)?;

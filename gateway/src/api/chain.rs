@@ -74,11 +74,13 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     caller.see_all()?;
     let permit = caller.large()?;
     let limit = limit(query.limit, BLOCKS, BLOCKS_MAX)?;
-    let (from, client) = (query.from.unwrap_or(0), caller.client());
+    let from = query.from.unwrap_or(0);
+    let client = caller.client();
     let last = from.saturating_add(limit as u64 - 1);
     let head = reach(&client, last.saturating_add(1)).await?;
     check_height(from, head)?;
-    let (mut page, mut requests) = (BlocksPage { blocks: Vec::new(), next: None }, 0);
+    let mut page = BlocksPage { blocks: Vec::new(), next: None };
+    let mut requests = 0;
     if from > head {
         return Ok(json(&page, Some(permit)));
     }

@@ -84,9 +84,10 @@ pub fn document(description: &OpenApi) -> String {
     }
 
     let schemas = &mut document["components"]["schemas"];
-    let refusals = Vec::from_iter(Refusal::all().map(Refusal::code)).join(" ");
-    let verbs = Vec::from_iter(Verb::ALL.iter().map(|verb| verb.name()).chain([EVENT_VERBS])).join(" ");
-    let (codes, outcomes) = (format!("{refusals} {CODES}"), format!("committed {refusals}"));
+    let refusals = Refusal::all().map(Refusal::code).collect::<Vec<_>>().join(" ");
+    let verbs = Verb::ALL.iter().map(|verb| verb.name()).chain([EVENT_VERBS]).collect::<Vec<_>>().join(" ");
+    let codes = format!("{refusals} {CODES}");
+    let outcomes = format!("committed {refusals}");
     for (schema, field, values) in [
         ("Problem", "code", codes.as_str()),
         ("EntryBody", "outcome", &outcomes),

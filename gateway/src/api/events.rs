@@ -89,9 +89,12 @@ async fn events(
         }
         caller => caller?,
     };
-    let (version, Checked(Query(Subscription { from, account: name, follow }))) = (version?, query?);
+    let version = version?;
+    let Checked(Query(Subscription { from, account: name, follow })) = query?;
     let account = name.as_deref().map(account).transpose()?;
-    account.iter().try_for_each(|account| caller.see(account))?;
+    if let Some(account) = &account {
+        caller.see(account)?;
+    }
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
     let is_from_now = last.is_none() && from.is_none();
     let outage = app.events.outages();

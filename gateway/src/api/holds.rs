@@ -187,7 +187,8 @@ pub async fn open_holds(
     of: Option<&Account>,
     mut after: Option<(u64, String)>,
 ) -> Result<Held, Problem> {
-    let (client, rights) = (caller.client(), &caller.token.rights);
+    let client = caller.client();
+    let rights = &caller.token.rights;
     client.catch_up().await?;
     loop {
         let page = client.held(of.map(ToString::to_string), after).await;
@@ -217,7 +218,8 @@ async fn post(
     Payment(body, notation): Payment<Posting>,
 ) -> Result<Done, Problem> {
     let Posting { amount, is_final, asset, memo, date, metadata } = body;
-    let (hold, date) = (request_id(&hold)?.to_string(), day(date.as_deref())?);
+    let hold = request_id(&hold)?.to_string();
+    let date = day(date.as_deref())?;
     let form = if is_final == Some(false) { Form::Transaction } else { Form::Single };
     let step = NewStep::Post { hold, amount, asset, memo, is_final };
     Write::of(&caller, id, date, &[step], form).await?.with_metadata(metadata)?.pay(mode, notation).await

@@ -55,7 +55,8 @@ impl Whole {
     pub async fn read(body: axum::body::Body, limit: usize) -> Result<Self, Problem> {
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let mut bytes = Vec::with_capacity(announced.min(limit).min(RESERVED_BYTES_MAX));
-        let (mut chunks, deadline) = (body.into_data_stream(), Instant::now() + BODY_TIME_MAX);
+        let mut chunks = body.into_data_stream();
+        let deadline = Instant::now() + BODY_TIME_MAX;
         while let Some(chunk) = timeout_at(deadline, chunks.next()).await.map_err(|_| slow_body())? {
             let chunk = chunk
                 .map_err(|error| Problem::usage("bad_body", format!("Failed to buffer the request body: {error}")))?;
@@ -301,7 +302,8 @@ mod tests {
     #[test]
     fn invalid_utf8_is_reported_with_its_position() {
         let problem = Whole(b"\n\"a\xff\"".to_vec()).json::<String>().unwrap_err();
-        assert!(problem.code == "bad_json" && problem.detail.contains("line 2"), "{problem:?}");
+        assert_eq!(problem.code, "bad_json", "{problem:?}");
+        assert!(problem.detail.contains("line 2"), "{problem:?}");
     }
 
     #[test]
@@ -321,6 +323,7 @@ mod tests {
         assert_eq!(read("\"12.50\""), Ok("12.50".to_owned()));
         assert_eq!((read("12"), read("-3")), (Ok("12".to_owned()), Ok("-3".to_owned())));
         assert!(read("12.5").unwrap_err().contains("as a string"));
-        assert!(read("null").is_err() && read("[1]").is_err());
+        assert!(read("null").is_err());
+        assert!(read("[1]").is_err());
     }
 }

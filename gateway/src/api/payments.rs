@@ -162,7 +162,8 @@ async fn transfer(
     Payment(body, notation): Payment<Transfer>,
 ) -> Result<Done, Problem> {
     let Transfer { from, to, amount, asset, memo, date, force, metadata } = body;
-    let (date, step) = (day(date.as_deref())?, NewStep::Transfer { from, to, amount, asset, memo, force });
+    let date = day(date.as_deref())?;
+    let step = NewStep::Transfer { from, to, amount, asset, memo, force };
     Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
@@ -182,7 +183,7 @@ async fn linked(
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
     }
     let step = |LinkedLeg { from, to, amount, asset, memo }| NewStep::transfer(from, to, amount, asset, memo);
-    let steps = Vec::from_iter(body.transfers.into_iter().map(step));
+    let steps: Vec<_> = body.transfers.into_iter().map(step).collect();
     Write::of(&caller, id, date, &steps, Form::Linked).await?.with_metadata(body.metadata)?.pay(mode, notation).await
 }
 
@@ -197,7 +198,8 @@ async fn credit(
     Payment(body, notation): Payment<Cash>,
 ) -> Result<Done, Problem> {
     let Cash { account, amount, asset, memo, date, metadata } = body;
-    let (date, step) = (day(date.as_deref())?, NewStep::transfer(Account::WORLD, account, amount, asset, memo));
+    let date = day(date.as_deref())?;
+    let step = NewStep::transfer(Account::WORLD, account, amount, asset, memo);
     Write::of(&caller, id, date, &[step], Form::Deposit).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
@@ -212,7 +214,8 @@ async fn debit(
     Payment(body, notation): Payment<Cash>,
 ) -> Result<Done, Problem> {
     let Cash { account, amount, asset, memo, date, metadata } = body;
-    let (date, step) = (day(date.as_deref())?, NewStep::transfer(account, Account::WORLD, amount, asset, memo));
+    let date = day(date.as_deref())?;
+    let step = NewStep::transfer(account, Account::WORLD, amount, asset, memo);
     Write::of(&caller, id, date, &[step], Form::Withdrawal).await?.with_metadata(metadata)?.pay(mode, notation).await
 }
 
@@ -228,7 +231,8 @@ async fn reverse(
     Key(id): Key,
     Payment(body, notation): Payment<Reversal>,
 ) -> Result<Done, Problem> {
-    let (payment, date) = (request_id(&payment)?, day(body.date.as_deref())?);
+    let payment = request_id(&payment)?;
+    let date = day(body.date.as_deref())?;
     let Reversal { amount, step, force, asset, memo, metadata, .. } = body;
     let step = NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo, force };
     Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.pay(mode, notation).await

@@ -108,7 +108,9 @@ pub async fn balance_proof(
     at: Option<u64>,
     witnessed: bool,
 ) -> Result<BalanceProofBody, Problem> {
-    let (account, client, rights) = (account(name)?, caller.client(), &caller.token.rights);
+    let account = account(name)?;
+    let client = caller.client();
+    let rights = &caller.token.rights;
     caller.see(&account)?;
     let _permit = caller.long_read().await?;
     if let Some(height) = at {
@@ -197,7 +199,8 @@ async fn consistency(
         return Err(Problem::new(StatusCode::NOT_FOUND, "unknown_block", why));
     }
     let (new, is_current) = newest_checkpoint(&app, &caller, witnessed == Some(true), old).await?;
-    let (size, root) = (new.head.size, new.head.root.to_string());
+    let size = new.head.size;
+    let root = new.head.root.to_string();
     let mut proof = ConsistencyProof { old_size: old, hashes: Vec::new(), new };
     if old < size {
         reach(&client, size - 1).await?;

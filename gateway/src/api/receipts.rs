@@ -66,8 +66,11 @@ impl<S: Send + Sync> FromRequestParts<S> for ReceiptQuery {
 /// # Errors
 /// The caller has no access, there is no such receipt, or no node or too few witnesses respond.
 pub async fn issue(app: &App, caller: &Caller, id: &str, query: ReceiptQuery) -> Result<ReceiptBody, Problem> {
-    let (id, named) = (request_id(id)?, query.account.as_deref().map(account).transpose()?);
-    named.iter().try_for_each(|account| caller.see(account))?;
+    let id = request_id(id)?;
+    let named = query.account.as_deref().map(account).transpose()?;
+    if let Some(account) = &named {
+        caller.see(account)?;
+    }
     let found = unredacted(caller, &id).await?;
     let account = match (named, caller.check_receipt(&found)) {
         (None, Err(denied)) => Some(only_account(caller, &found, denied).await?),
@@ -102,7 +105,8 @@ async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Vec<Ac
     if !entry.has_movement_leaves() || block.header.blinding_hash.is_none() {
         return Ok(Vec::new());
     }
-    let (client, _turn) = (caller.client(), caller.short_read().await?);
+    let client = caller.client();
+    let _turn = caller.short_read().await?;
     // A header alone does not tell feature level 4 from 3.
     if client.current(|| client.block_prefix(block.header.height)).await?.movement_root().is_none() {
         return Ok(Vec::new());
@@ -114,7 +118,7 @@ async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Vec<Ac
 /// The accounts with movements in an entry that the caller may read. `hold` is that of a single capture.
 pub fn visible_parties(caller: &Caller, entry: &Entry, hold: Option<&Pending>) -> Vec<Account> {
     let movements = MovementRecord::all_of(entry, hold).into_iter();
-    let parties = BTreeSet::from_iter(movements.flat_map(|MovementRecord { leg, .. }| [leg.from, leg.to]));
+    let parties: BTreeSet<_> = movements.flat_map(|MovementRecord { leg, .. }| [leg.from, leg.to]).collect();
     parties.into_iter().filter(|account| caller.token.rights.sees(account)).collect()
 }
 
@@ -143,7 +147,7 @@ async fn only_account(caller: &Caller, found: &Found, denied: Denied) -> Result<
         [] => Err(caller.deny(denied)),
         [only] => Ok(only.clone()),
         several => {
-            let mut names = Vec::from_iter(several.iter().take(NAMED_MAX).map(Account::as_str)).join(", ");
+            let mut names = several.iter().take(NAMED_MAX).map(Account::as_str).collect::<Vec<_>>().join(", ");
             if several.len() > NAMED_MAX {
                 names = format!("{names} and {} more", several.len() - NAMED_MAX);
             }

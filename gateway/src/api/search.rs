@@ -119,7 +119,8 @@ async fn search(
 /// # Errors
 /// The caller may not see the account or has too many reports in flight, or no node responds.
 pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage, Problem> {
-    let (client, rights) = (caller.client(), &caller.token.rights);
+    let client = caller.client();
+    let rights = &caller.token.rights;
     if let Some(name) = &query.account {
         caller.see(&account(name)?)?;
     }
@@ -132,7 +133,8 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     let wanted = query.limit.max(1) as usize;
     // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
     let limit = if query.account.is_some() && !rights.is_confined() { query.limit } else { SEARCH_ROWS_MAX };
-    let (mut node_query, mut pages_left) = (SearchQuery { limit, ..query.clone() }, 1);
+    let mut node_query = SearchQuery { limit, ..query.clone() };
+    let mut pages_left = 1;
     if rights.is_confined() {
         // The node's cursor also shows where its work ran out, so it gets none of the criteria that could be guesses.
         let text = if query.account.is_some() { "" } else { rights.common_prefix() }.to_owned();
@@ -144,7 +146,8 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
         let mut page = client.search(node_query.clone()).await?;
         page.rows.retain_mut(|row| redact_and_match(row, &query, rights));
         rows.append(&mut page.rows);
-        (node_query.before, pages_left) = (page.end.next, pages_left - 1);
+        node_query.before = page.end.next;
+        pages_left -= 1;
         if page.end.next.is_none() || rows.len() >= wanted || pages_left == 0 {
             break page.end;
         }
@@ -152,7 +155,8 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     if rows.len() > wanted {
         rows.truncate(wanted);
         let last = &rows[wanted - 1];
-        (end.next, end.time_ms) = (Some((last.height, last.index)), last.time_ms);
+        end.next = Some((last.height, last.index));
+        end.time_ms = last.time_ms;
     }
     end.examined = rows.len() as u64;
     Ok(SearchPage { rows, end })
@@ -189,8 +193,10 @@ impl Criteria {
 
 impl SearchHit {
     fn new(moved: &Moved, token: &Token, calendar: &Calendar) -> Self {
-        let (Moved { height, index, time_ms, entry, .. }, rights) = (moved, &token.rights);
-        let (request, mut body) = (&entry.request, EntryBody::from(entry));
+        let Moved { height, index, time_ms, entry, .. } = moved;
+        let rights = &token.rights;
+        let request = &entry.request;
+        let mut body = EntryBody::from(entry);
         let date = listed_day(entry, *time_ms, calendar.day_of(*time_ms));
         body.operation.date = Some(date.to_string());
         let (visible, hidden): (Vec<_>, Vec<_>) = moved.lines().into_iter().partition(|line| rights.sees_line(line));
@@ -198,7 +204,10 @@ impl SearchHit {
         rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms), &visible);
         if !hidden.is_empty() && !rights.is_confined() {
             let parts = &mut body.operation;
-            (parts.steps, parts.transfers, parts.effects, parts.failure) = (None, None, None, None);
+            parts.steps = None;
+            parts.transfers = None;
+            parts.effects = None;
+            parts.failure = None;
         }
         if !rights.sees_all() {
             body.operation.originals = None;

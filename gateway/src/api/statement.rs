@@ -73,19 +73,22 @@ async fn statement(
     }
     caller.see(&account)?;
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
-    let (client, permit) = (caller.client(), caller.long_read().await?);
+    let client = caller.client();
+    let permit = caller.long_read().await?;
     client.catch_up().await?;
     let page = client.statement_page(account, span, query.after.as_deref(), limit).await;
     let StatementPage { header, mut postings, next } = page.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
-    let postings = Vec::from_iter(postings.iter().map(|posting| body(posting, header.asset)));
+    let postings: Vec<_> = postings.iter().map(|posting| body(posting, header.asset)).collect();
     Ok(json::report(&StatementBody { postings, next: Some(next), ..StatementBody::from(&header) }, permit))
 }
 
 async fn whole(caller: Caller, account: Account, span: Span) -> Result<Response, Problem> {
     let (download, postings) = open(caller, account, span).await?;
-    let (frame, asset) = (StatementBody::from(postings.header()), postings.header().asset);
-    let (mut writer, mut start) = (JsonWriter::new(JsonStyle::Declared), String::new());
+    let frame = StatementBody::from(postings.header());
+    let asset = postings.header().asset;
+    let mut writer = JsonWriter::new(JsonStyle::Declared);
+    let mut start = String::new();
     writer.begin_list(&mut start, &frame, "postings");
     let pieces = pieces(download.caller(), postings, move |out, posting| match posting {
         Some(posting) => writer.item(out, &body(posting, asset)),
@@ -116,7 +119,8 @@ pub async fn csv(caller: Caller, account: Account, span: Span) -> Result<Respons
 
 async fn open(caller: Caller, account: Account, span: Span) -> Result<(Download, PostingStream), Problem> {
     caller.see(&account)?;
-    let (client, download) = (caller.client(), Download::admit(caller)?);
+    let client = caller.client();
+    let download = Download::admit(caller)?;
     client.catch_up().await?;
     let postings = client.postings_stream(account, span, PostingFilter::Movements).await;
     Ok((download, postings.map_err(|error| Problem::from(error).of_lookup())?))
@@ -130,13 +134,16 @@ fn pieces<W: FnMut(&mut String, Option<&Posting>)>(
 ) -> impl Stream<Item = Result<Vec<u8>, ApiError>> + use<W> {
     stream::try_unfold(Some((postings, write, Arc::clone(&caller.token))), |state| async move {
         let Some((mut postings, mut write, token)) = state else { return Ok(None) };
-        let (batch, mut out) = (postings.next().await?, String::new());
+        let batch = postings.next().await?;
+        let mut out = String::new();
         let Some(mut batch) = batch else {
             write(&mut out, None);
             return Ok(Some((out.into_bytes(), None)));
         };
         token.rights.redact_postings(&mut batch);
-        batch.iter().for_each(|posting| write(&mut out, Some(posting)));
+        for posting in &batch {
+            write(&mut out, Some(posting));
+        }
         Ok(Some((out.into_bytes(), Some((postings, write, token)))))
     })
 }

@@ -92,8 +92,9 @@ impl<'a> Write<'a> {
         caller.may_take(id, &built.prepared, facts).map_err(denial)?;
         let limit = caller.within_limit(id, &built.prepared, facts).map_err(denial);
         let whole_amounts = std::mem::take(&mut built.whole_amounts);
-        let (asset, is_remainder, operation) =
-            (built.asset, built.is_remainder, built.into_operation().map_err(invalid));
+        let asset = built.asset;
+        let is_remainder = built.is_remainder;
+        let operation = built.into_operation().map_err(invalid);
         // Routes differ in which of two mistakes they report.
         let (limit, operation) = match (limit, operation) {
             (_, Err(wrong_asset)) if form == Form::Transaction => return Err(wrong_asset),
@@ -199,7 +200,8 @@ impl<'a> Write<'a> {
 
 fn draft<'a>(id: &'a RequestId, steps: &'a [NewStep], form: Form) -> Draft<'a> {
     let mut draft = Draft::new(steps, form);
-    (draft.id, draft.needs_accounts) = (Some(id), form != Form::Transaction);
+    draft.id = Some(id);
+    draft.needs_accounts = form != Form::Transaction;
     draft
 }
 

@@ -47,7 +47,8 @@ impl Caller {
     }
 
     fn query(&self, draft: Draft<'_>, freshness: Freshness) -> FactsQuery {
-        let (mut query, rights) = (draft.query(), &self.token.rights);
+        let mut query = draft.query();
+        let rights = &self.token.rights;
         if rights.has(Role::Spend) {
             query.entries.extend(query.holds.clone());
         }
@@ -147,7 +148,8 @@ impl Caller {
 
     /// Whether an entry that was found under `id` is about one of its accounts. `hold` is that of a single post or void.
     pub fn sees_entry(&self, id: &RequestId, entry: &Entry, hold: Option<Pending>) -> bool {
-        let (request, rights) = (&entry.request, &self.token.rights);
+        let request = &entry.request;
+        let rights = &self.token.rights;
         let hold = request.operation.ended_hold_of_single_verb().zip(hold);
         let holds = Vec::from_iter(hold.map(|(id, hold)| RelatedHold::new(id.clone(), hold)));
         let lines = entry.lines(&holds);
@@ -193,7 +195,8 @@ impl Caller {
     }
 
     fn see_refunded(&self, id: &RequestId, step: Option<u8>, facts: &Facts) -> Result<(), Problem> {
-        let (entry, rights) = (self.visible_entry(id, facts)?, &self.token.rights);
+        let entry = self.visible_entry(id, facts)?;
+        let rights = &self.token.rights;
         if !rights.is_confined() || entry.request.id != *id || !entry.request.operation.has_steps() {
             return Ok(());
         }

@@ -167,7 +167,7 @@ impl Witness {
         for (at, entry) in self.urls.iter().enumerate() {
             // By its number, because a URL may contain a password.
             let wrong = |why: &str| format!("witness.urls, entry {}: {why}", at + 1);
-            let [name, url] = Vec::from_iter(entry.split_whitespace())[..] else {
+            let [name, url] = entry.split_whitespace().collect::<Vec<_>>()[..] else {
                 return Err(wrong("write the name of the witness's key, a space, and its URL"));
             };
             if endpoints.iter().any(|(other, _)| *other == name) {
@@ -258,7 +258,9 @@ impl Settings for Config {
             if sockets.len() > SOCKETS_MAX {
                 return Err(format!("{key} has {} sockets; at most {SOCKETS_MAX} are allowed", sockets.len()));
             }
-            sockets.iter().try_for_each(|socket| check_socket(key, socket))?;
+            for socket in sockets {
+                check_socket(key, socket)?;
+            }
         }
         self.http.check_public_url()?;
         self.witness.check()
@@ -281,7 +283,9 @@ mod tests {
     #[test]
     fn listens_on_loopback_by_default() {
         let config = read("", &[]).unwrap();
-        assert!(config.http.listen.ip().is_loopback() && config.http.tls().is_none() && !config.page.switchboard);
+        assert!(config.http.listen.ip().is_loopback());
+        assert!(config.http.tls().is_none());
+        assert!(!config.page.switchboard);
         let variables = [("RAFTBANK_HTTPD_HTTP__LISTEN", "[::1]:80"), ("RAFTBANK_HTTPD_BANK__NODES", "/a,/b")];
         let config = read("", &variables).unwrap();
         assert_eq!((config.http.listen.port(), config.bank.nodes.len()), (80, 2));
@@ -327,7 +331,8 @@ mod tests {
             ("[bank]\nrelays = [\"\"]", "bank.relays"),
         ] {
             let message = read(text, &[]).unwrap_err();
-            assert!(message.contains("httpd.toml") && message.contains(word), "{message}");
+            assert!(message.contains("httpd.toml"), "{message}");
+            assert!(message.contains(word), "{message}");
         }
     }
 

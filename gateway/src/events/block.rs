@@ -64,7 +64,9 @@ impl Event {
     fn compute_checksum(&self) -> u32 {
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(self.data.as_bytes());
-        self.shared_json().for_each(|json| hasher.update(json.as_bytes()));
+        for json in self.shared_json() {
+            hasher.update(json.as_bytes());
+        }
         hasher.finalize()
     }
 
@@ -110,7 +112,8 @@ impl Events {
         // On a connection of its own, because only closing that cancels the unread blocks.
         let connection = node.sibling(node.socket().await, node.timeout());
         let mut stream = connection.blocks(self.height + 1, Some(When::Height(last))).await?;
-        let (mut blocks, mut requests) = (Vec::new(), 0);
+        let mut blocks = Vec::new();
+        let mut requests = 0;
         while let Some(block) = stream.next().await? {
             requests += block.entries.len();
             blocks.push(block);
@@ -121,7 +124,8 @@ impl Events {
         drop((stream, connection));
         let until_ms = blocks.last().map_or(self.time_ms, |block| block.header.time_ms);
         let page = node.expired((self.time_ms, String::new()), until_ms).await?;
-        let (mut expired, mut all) = (&page.rows[..], Vec::new());
+        let mut expired = &page.rows[..];
+        let mut all = Vec::new();
         for block in &blocks {
             let time_ms = block.header.time_ms;
             if time_ms > page.time_ms || page.next.as_ref().is_some_and(|(next_ms, _)| *next_ms <= time_ms) {
@@ -197,7 +201,8 @@ impl Events {
     /// A block with one event of this size.
     #[cfg(test)]
     pub fn of_bytes(height: u64, bytes: usize) -> Self {
-        let (hash, previous) = (Hash([1; 32]), Hash([0; 32]));
+        let hash = Hash([1; 32]);
+        let previous = Hash([0; 32]);
         Self {
             height,
             time_ms: 0,
@@ -238,16 +243,21 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calend
         event.checksum = event.compute_checksum();
         all.push(event);
     };
-    expired.iter().for_each(|(id, hold)| push(body::of_expiry(header, id, hold, holds), None, None, local_day));
+    for (id, hold) in expired {
+        push(body::of_expiry(header, id, hold, holds), None, None, local_day);
+    }
     for entry in &block.entries {
-        let (request, events) = (&entry.request, body::of_entry(header, entry, holds));
+        let request = &entry.request;
+        let events = body::of_entry(header, entry, holds);
         let has_steps = events.iter().any(|event| event.body.step.is_some());
         let metadata = has_steps.then(|| pairs(&request.metadata)).flatten();
         let metadata: Option<Arc<str>> = metadata.map(|pairs| json!(pairs).to_string().into());
         let prefix = request.attestation().map(|attestation| Box::new(attestation.prefix.clone()));
         let has_moved = entry.outcome == Outcome::Committed && request.operation.moves_money();
         let day = local_day.filter(|_| !has_moved);
-        events.into_iter().for_each(|event| push(event, metadata.clone(), prefix.clone(), day));
+        for event in events {
+            push(event, metadata.clone(), prefix.clone(), day);
+        }
     }
     Events { height: header.height, time_ms: header.time_ms, hash: block.hash(), previous: header.previous, all }
 }

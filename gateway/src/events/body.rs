@@ -91,7 +91,9 @@ impl EventBody {
                 self.entry = EntryBody::from(&entry);
                 self.entry.operation.date = date;
             }
-            inheriting.iter().for_each(|index| rights.redact_hold_memo(&mut self.movements[*index]));
+            for index in inheriting {
+                rights.redact_hold_memo(&mut self.movements[*index]);
+            }
             let movements = std::mem::take(&mut self.movements).into_iter().enumerate();
             let shown = movements.filter(|(index, movement)| !drawn.contains(index) || rights.sees_movement(movement));
             self.movements = shown.map(|(_, movement)| movement).collect();
@@ -115,7 +117,8 @@ pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending, holds: 
 
 /// The events of an entry. Those of steps lack the transaction's metadata and `last`.
 pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Described> {
-    let (request, is_committed) = (&entry.request, entry.outcome == Outcome::Committed);
+    let request = &entry.request;
+    let is_committed = entry.outcome == Outcome::Committed;
     let find = |id: &RequestId| holds.states.get(id).filter(|_| is_committed);
     let mut lines = Vec::new();
     entry.for_each_line(|id| find(id).map(HoldRef::from), |line| lines.push(line));
@@ -147,7 +150,7 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Des
         let changed = lines.first().filter(|line| is_committed && changes_hold(line.kind)).and_then(|line| line.hold);
         let moved = || lines.iter().filter(|line| line.moved);
         let indexes = |is_wanted: &dyn Fn(&EntryLine<'_>) -> bool| {
-            Vec::from_iter(moved().enumerate().filter(|(_, line)| is_wanted(line)).map(|(index, _)| index))
+            moved().enumerate().filter(|(_, line)| is_wanted(line)).map(|(index, _)| index).collect::<Vec<_>>()
         };
         let drawn = indexes(&|line| request.transaction().is_some_and(|all| is_drawn(all, line)));
         let movements = moved().map(LegBody::from).collect();
@@ -177,7 +180,8 @@ pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Des
             _ => {}
         }
         let body = &mut event.body;
-        (body.transaction, body.step) = (Some(request.id.to_string()), Some(number));
+        body.transaction = Some(request.id.to_string());
+        body.step = Some(number);
         body.forced = step.is_forced().then_some(true);
         event
     });
@@ -223,9 +227,12 @@ fn as_single_verb(request: &Request, transaction: &Transaction, step: &Step, lin
         && !is_drawn(transaction, only)
     {
         let LegBody { from, to, amount, asset, .. } = only.into();
-        (fields.amount, fields.asset) = (Some(amount), asset);
+        fields.amount = Some(amount);
+        fields.asset = asset;
         if only.kind != LineKind::Refund {
-            (fields.from, fields.to, fields.pending) = (Some(from), Some(to), only.hold.map(ToString::to_string));
+            fields.from = Some(from);
+            fields.to = Some(to);
+            fields.pending = only.hold.map(ToString::to_string);
         }
     }
     body

@@ -83,7 +83,7 @@ mod tests {
     fn each_failing_block_is_reported_once_a_minute() {
         let mut failures = ReadFailures::default();
         let start = Instant::now();
-        let seconds = Vec::from_iter(0..130);
+        let seconds: Vec<_> = (0..130).collect();
         assert_eq!(warnings(&mut failures, 7, start, &seconds), [5, 65, 125]);
         assert_eq!(warnings(&mut failures, 8, start, &[130, 135, 140]), [140]);
     }

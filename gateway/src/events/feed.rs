@@ -97,7 +97,9 @@ impl Feed {
                 () = self.probe() => {}
                 () = self.head.closed() => {}
             }
-            (0..self.nodes.len()).for_each(|at| self.lost(at));
+            for at in 0..self.nodes.len() {
+                self.lost(at);
+            }
             self.seen.store(0, Ordering::Relaxed);
         }
     }
@@ -229,10 +231,13 @@ impl Feed {
 
     /// Reports an outage whenever the nodes have not caught up with a quorum for a whole timeout, or the chain has shrunk.
     async fn probe(&self) {
-        let (mut current_at, mut last_head, mut last_quorum) = (Instant::now(), 0, 0);
+        let mut current_at = Instant::now();
+        let mut last_head = 0;
+        let mut last_quorum = 0;
         loop {
             sleep(PROBE_INTERVAL).await;
-            let (head, seen) = (*self.head.borrow(), self.seen.load(Ordering::Relaxed));
+            let head = *self.head.borrow();
+            let seen = self.seen.load(Ordering::Relaxed);
             if let Ok(quorum) = self.quorum.newest_height().await {
                 if quorum < seen {
                     self.seen.store(quorum, Ordering::Relaxed);
@@ -242,7 +247,8 @@ impl Feed {
                 if head >= last_quorum || head > last_head {
                     current_at = Instant::now();
                 }
-                (last_head, last_quorum) = (head, quorum);
+                last_head = head;
+                last_quorum = quorum;
             }
             if current_at.elapsed() >= self.quorum.timeout() {
                 tracing::warn!("closing event streams: none of this gateway's nodes is in sync with a quorum");
@@ -277,7 +283,8 @@ impl Cache {
     }
 
     fn insert(&mut self, events: Events) -> Arc<Events> {
-        let (height, bytes) = (events.height, events.bytes());
+        let height = events.height;
+        let bytes = events.bytes();
         self.bytes += bytes;
         while self.bytes > CACHE_BYTES_MAX
             && let Some((height, bytes)) = self.order.pop_front()
@@ -297,7 +304,7 @@ mod tests {
     #[test]
     fn cache_is_bounded_in_bytes_and_keeps_the_last_block() {
         let mut cache = Cache::default();
-        let heights = |cache: &Cache| Vec::from_iter((0..10).filter(|height| cache.get(*height).is_some()));
+        let heights = |cache: &Cache| (0..10).filter(|height| cache.get(*height).is_some()).collect::<Vec<_>>();
         for height in [5, 6, 7, 8, 0] {
             cache.insert(Events::of_bytes(height, CACHE_BYTES_MAX / 4));
         }

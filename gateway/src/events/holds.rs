@@ -40,7 +40,7 @@ pub(super) async fn of_block(
         holds.states.extend(found.rows.into_iter().map(|(id, pending)| (id, (pending, String::new()))));
     }
     // The memo and the metadata are in the older block that placed the hold.
-    let mut all = BTreeSet::from_iter(holds.states.keys().cloned());
+    let mut all: BTreeSet<_> = holds.states.keys().cloned().collect();
     // A set, because a block can expire a hold and also refund its captures.
     all.extend(expired.iter().map(|(id, _)| id.clone()));
     let mut texts: HashSet<Arc<str>> = HashSet::new();
@@ -66,7 +66,8 @@ pub(super) async fn expired(
     before_ms: u64,
     until_ms: u64,
 ) -> Result<Vec<(RequestId, Pending)>, ApiError> {
-    let (mut all, mut after) = (Vec::new(), (before_ms < until_ms).then(|| (before_ms, String::new())));
+    let mut all = Vec::new();
+    let mut after = (before_ms < until_ms).then(|| (before_ms, String::new()));
     while let Some(cursor) = after {
         let page = node.expired(cursor, until_ms).await?;
         if page.time_ms < until_ms {

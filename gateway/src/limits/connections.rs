@@ -173,6 +173,8 @@ mod tests {
         assert!(is_evicted(&stranger));
         drop([stranger, unused]);
         assert_eq!(connections.count(), 4);
-        assert!(connections.make_room() && is_evicted(&newcomer) && !connections.make_room());
+        assert!(connections.make_room());
+        assert!(is_evicted(&newcomer));
+        assert!(!connections.make_room());
     }
 }

@@ -228,14 +228,16 @@ mod tests {
         let other = permits.take("b").unwrap();
         assert!(permits.take("b").is_none(), "three in total");
         drop(mine);
-        assert!(permits.take("b").is_some() && permits.take("a").is_some());
+        assert!(permits.take("b").is_some());
+        assert!(permits.take("a").is_some());
         drop(other);
         assert_eq!(*permits.taken.lock().unwrap(), (HashMap::new(), 0));
     }
 
     #[test]
     fn response_holds_its_permit_until_fully_sent() {
-        let (permits, token) = (Permits::new(1, 1), Author::parse("a").unwrap());
+        let permits = Permits::new(1, 1);
+        let token = Author::parse("a").unwrap();
         let rest = until_sent(permits.take(token.clone()).unwrap(), vec![1, 2]).split_off(1);
         assert!(permits.take(token.clone()).is_none());
         drop(rest);

@@ -75,7 +75,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn reads_wait_fairly_and_for_a_bounded_time() {
-        let (queue, served) = (Queue::new(2, 1), Mutex::new(String::new()));
+        let queue = Queue::new(2, 1);
+        let served = Mutex::new(String::new());
         let read = async |name: &str| {
             let _turn = queue.wait(&Author::parse(name).unwrap()).await.unwrap();
             served.lock().unwrap().push_str(name);
@@ -93,9 +94,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn oversized_batch_takes_all_places_of_its_token_and_no_others() {
-        let (queue, [a, b]) = (Queue::new(4, 6), ["a", "b"].map(|name| Author::parse(name).unwrap()));
+        let queue = Queue::new(4, 6);
+        let [a, b] = ["a", "b"].map(|name| Author::parse(name).unwrap());
         let _turn = queue.wait_for(&a, 100).await.unwrap();
         assert!(queue.wait(&a).await.is_none());
-        assert!(queue.wait_for(&b, 2).await.is_some() && queue.wait_for(&b, 3).await.is_none());
+        assert!(queue.wait_for(&b, 2).await.is_some());
+        assert!(queue.wait_for(&b, 3).await.is_none());
     }
 }

@@ -70,7 +70,9 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, routes: Route
             tracing::warn!(peer = %peer.ip(), "connection rejected: too many busy connections");
             continue;
         };
-        let (routes, tls, stopping) = (Arc::clone(&routes), tls.borrow().clone(), app.stopping.subscribe());
+        let routes = Arc::clone(&routes);
+        let tls = tls.borrow().clone();
+        let stopping = app.stopping.subscribe();
         tokio::spawn(async move { serve_connection(stream, peer, &place, tls, &routes, stopping).await });
     }
 }

@@ -69,7 +69,9 @@ mod tests {
 
     #[test]
     fn one_wake_during_a_poll_is_absorbed_and_all_others_reach_the_task() {
-        let (self_wakes, polls, kept) = (Cell::new(0), Cell::new(0), RefCell::new(None));
+        let self_wakes = Cell::new(0);
+        let polls = Cell::new(0);
+        let kept = RefCell::new(None);
         let future = pin!(poll_fn(|cx| {
             polls.set(polls.get() + 1);
             if polls.get() <= self_wakes.get() {
@@ -78,7 +80,8 @@ mod tests {
             kept.replace(Some(cx.waker().clone()));
             Poll::<()>::Pending
         }));
-        let (mut running, wakes) = (pin!(run(future)), Arc::new(Wakes::default()));
+        let mut running = pin!(run(future));
+        let wakes = Arc::new(Wakes::default());
         let task = Waker::from(Arc::clone(&wakes));
         // The polls that wake, the polls of the future, and the wakes of the task.
         for (wanted, polled, woken) in [(0, 1, 0), (1, 2, 0), (9, 2, 1), (0, 1, 0)] {

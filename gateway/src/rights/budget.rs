@@ -60,10 +60,13 @@ impl Rights {
 
     /// Counts steps that have passed [`Rights::check_steps`].
     pub fn budget(&self, prepared: &Prepared, refunded: &Refunded) -> Budget {
-        let (transaction, holds) = (&prepared.transaction, prepared.holds.clone());
-        let ((counted, sums), refunded) = (Default::default(), refunded.clone());
+        let transaction = &prepared.transaction;
+        let holds = prepared.holds.clone();
+        let (counted, sums) = Default::default();
+        let refunded = refunded.clone();
         let mut tally = Tally { rights: self, transaction, refunded, holds, counted, sums, excess: None };
-        let (mut excess, parts) = (None, transaction.refunded_parts());
+        let mut excess = None;
+        let parts = transaction.refunded_parts();
         for (number, step) in transaction.steps.iter().enumerate() {
             tally.step(step, &parts);
             excess = excess.or(tally.excess.take().map(|denied| (number, denied)));
@@ -117,7 +120,9 @@ impl<'a> Tally<'a> {
             Step::Post { hold, amount, .. } => self.post(hold, *amount, true),
             Step::PartialPost { hold, amount, .. } => self.post(hold, Some(*amount), false),
             Step::Refund { request, step, amount, .. } => {
-                parts.of(request, *step).iter().for_each(|part| self.refund(request, part, *amount));
+                for part in parts.of(request, *step) {
+                    self.refund(request, part, *amount);
+                }
             }
             // A token with a limit may not sweep.
             Step::Draw { amount: None, .. } | Step::Adjust { amount: None, .. } => {}
@@ -142,7 +147,8 @@ impl<'a> Tally<'a> {
             (Some(_), false) => self.add_stated(amount, Denied::RefundOrPostLimit),
             (None, true) => {
                 let sums = self.sums.entry(amount.asset).or_default();
-                (sums.prepaid, sums.is_open_ended) = (sums.prepaid.saturating_add(units), true);
+                sums.prepaid = sums.prepaid.saturating_add(units);
+                sums.is_open_ended = true;
             }
             (None, false) => self.add_estimate(amount.asset, units),
         }
@@ -158,7 +164,9 @@ impl<'a> Tally<'a> {
         let balance = RefundBalance::of(original, part, |_| hold.as_ref(), |id| self.refunded.get(id));
         let left = balance.as_ref().map_or(0, |balance| balance.left);
         let units = stated.map_or(left, |amount| amount.amount.get());
-        balance.iter().for_each(|balance| balance.count(units, request, &mut self.refunded));
+        if let Some(balance) = &balance {
+            balance.count(units, request, &mut self.refunded);
+        }
         match (stated, balance) {
             (Some(amount), _) => self.add_stated(amount, Denied::RefundOrPostLimit),
             (None, Some(balance)) => self.add_estimate(balance.asset, units),
@@ -175,7 +183,8 @@ impl<'a> Tally<'a> {
 
     fn add_estimate(&mut self, asset: Asset, units: u64) {
         let sums = self.sums.entry(asset).or_default();
-        (sums.estimated, sums.is_open_ended) = (sums.estimated.saturating_add(units), true);
+        sums.estimated = sums.estimated.saturating_add(units);
+        sums.is_open_ended = true;
         self.check(asset, units, Denied::RefundOrPostLimit);
     }
 

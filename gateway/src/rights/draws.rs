@@ -36,7 +36,9 @@ impl Rights {
         }
         let Operation::Transaction(transaction) = &mut request.operation else { return };
         let refunded = transaction.refunded_parts();
-        let (mut steps, mut effects, is_refused) = (Vec::new(), Vec::new(), transaction.effects.is_empty());
+        let mut steps = Vec::new();
+        let mut effects = Vec::new();
+        let is_refused = transaction.effects.is_empty();
         for (number, step) in transaction.steps.iter().enumerate() {
             let all = transaction.effects_of(number);
             let is_hidden = |effect: &Effect| {
@@ -44,8 +46,9 @@ impl Rights {
                     && !self.sees(&effect.from)
                     && !self.sees(&effect.to)
             };
-            let mut shown = Vec::from_iter(all.iter().filter(|effect| !is_hidden(effect)).cloned());
-            let (recorded, mut step) = (step, step.clone());
+            let mut shown: Vec<_> = all.iter().filter(|effect| !is_hidden(effect)).cloned().collect();
+            let recorded = step;
+            let mut step = step.clone();
             if self.hides_sources(&step) {
                 self.reduce(&mut step, &mut shown, !all.is_empty());
             } else if let Step::Refund { amount: amount @ Some(_), .. } = &mut step
@@ -72,14 +75,16 @@ impl Rights {
         }
         // It is what the stated amounts have left of a token's limit.
         request.limit.take_if(|_| steps != transaction.steps);
-        (transaction.steps, transaction.effects) = (steps, effects);
+        transaction.steps = steps;
+        transaction.effects = effects;
         for original in &mut transaction.originals {
             let Operation::Transaction(paid) = &mut original.operation else { continue };
             for step in paid.steps.iter_mut().filter(|step| self.hides_sources(step)) {
                 let Step::Draw { from, to, amount, .. } = step else { continue };
                 // A refused refund takes its line from here. The payee knows the amount and an only source. One of
                 // several sources may have given nothing, and then knows nothing of the payment.
-                let (is_payee, is_only) = (self.sees(to), from.len() == 1);
+                let is_payee = self.sees(to);
+                let is_only = from.len() == 1;
                 from.retain(
                     |source| if is_refused { is_payee && (is_only || self.sees(source)) } else { self.sees(source) },
                 );
@@ -118,7 +123,11 @@ impl Rights {
         if has_moved {
             *from = shown.iter().map(|effect| effect.from.clone()).collect();
             *amount = sum(shown);
-            return (0..).zip(shown).for_each(|(position, effect)| effect.part = position);
+            return {
+                for (position, effect) in (0..).zip(shown) {
+                    effect.part = position;
+                }
+            };
         }
         // A refused draw has one line, from its last source, which both of its parties have in their histories.
         let sees_line = |last: &Account| amount.is_some() && (self.sees(last) || self.sees(to));

@@ -28,7 +28,8 @@ impl Rights {
     pub fn redact_control(&self, request: &mut Request) {
         let opens = request.transaction().is_some_and(|all| only_opens(all.steps.iter().map(Step::op)));
         if self.is_confined() && (opens || is_control(request.verb())) {
-            (request.by, request.metadata) = (None, Metadata::default());
+            request.by = None;
+            request.metadata = Metadata::default();
         }
         self.redact_draws(request);
     }
@@ -90,7 +91,9 @@ impl Rights {
 
     /// Drops the empty ids that [`Rights::redact_postings`] has left.
     pub fn tidy_postings(postings: &mut [PostingBody]) {
-        postings.iter_mut().for_each(|posting| _ = posting.reversed_by.take_if(|id| id.is_empty()));
+        for posting in postings.iter_mut() {
+            _ = posting.reversed_by.take_if(|id| id.is_empty());
+        }
     }
 
     /// Keeps the movements from or to its accounts.
@@ -110,12 +113,12 @@ impl Rights {
             (entry.by, operation.metadata) = Default::default();
         }
         operation.originals = None;
-        operation.transfers.iter_mut().for_each(|legs| self.redact_legs(legs));
-        operation
-            .original
-            .iter_mut()
-            .flat_map(|original| &mut original.transfers)
-            .for_each(|legs| self.redact_legs(legs));
+        if let Some(legs) = &mut operation.transfers {
+            self.redact_legs(legs);
+        }
+        for legs in operation.original.iter_mut().flat_map(|original| &mut original.transfers) {
+            self.redact_legs(legs);
+        }
         if !is_own {
             self.redact_steps(operation, lines);
         }
@@ -126,7 +129,9 @@ impl Rights {
         let whole = EntryBody::from(entry);
         let mut shown = whole.clone();
         self.redact_entry(&mut shown, is_own, &[]);
-        shown.operation.steps.iter_mut().flatten().for_each(|step| step.index = None);
+        for step in shown.operation.steps.iter_mut().flatten() {
+            step.index = None;
+        }
         serde_json::to_vec(&shown).ok() != serde_json::to_vec(&whole).ok()
     }
 
@@ -148,8 +153,12 @@ impl Rights {
 
     fn redact_steps(&self, operation: &mut OperationBody, lines: &[EntryLine<'_>]) {
         let OperationBody { steps: Some(steps), effects, failure, limit, .. } = operation else { return };
-        effects.iter_mut().for_each(|effects| effects.retain(|effect| self.sees_either(&effect.from, &effect.to)));
-        (0..=u8::MAX).zip(steps.iter_mut()).for_each(|(index, step)| step.index = Some(index));
+        for effects in effects.iter_mut() {
+            effects.retain(|effect| self.sees_either(&effect.from, &effect.to));
+        }
+        for (index, step) in (0..=u8::MAX).zip(steps.iter_mut()) {
+            step.index = Some(index);
+        }
         let count = steps.len();
         steps.retain(|step| {
             let named = [&step.from, &step.to, &step.account].into_iter().flatten();
@@ -161,6 +170,8 @@ impl Rights {
         limit.take_if(|_| steps.len() < count);
         effects.take_if(|effects| effects.is_empty());
         failure.take_if(|failure| !steps.iter().any(|step| step.index == Some(failure.step)));
-        failure.iter_mut().for_each(|failure| _ = failure.account.take_if(|account| !self.sees_name(account)));
+        for failure in failure.iter_mut() {
+            _ = failure.account.take_if(|account| !self.sees_name(account));
+        }
     }
 }

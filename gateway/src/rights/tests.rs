@@ -51,7 +51,8 @@ fn post(pending: &str, amount: Option<u64>) -> Operation {
 impl Rights {
     /// Judges a single verb by the steps that its route makes.
     fn check(&self, operation: &Operation, hold: Option<&Hold>) -> Result<(), Denied> {
-        let (id, mut originals) = (RequestId::parse("h").unwrap(), Vec::new());
+        let id = RequestId::parse("h").unwrap();
+        let mut originals = Vec::new();
         let steps = match operation.clone() {
             Operation::Transfer { from, to, amount, memo } => vec![Step::Transfer(Leg { from, to, amount, memo })],
             Operation::Credit { account: to, amount, memo } => {
@@ -99,7 +100,8 @@ fn only_the_payer_must_be_in_scope() {
 
 #[test]
 fn world_on_either_side_requires_cash_for_every_verb() {
-    let (pay, cash) = (rights(&[Role::Pay], &[], None), rights(&[Role::Cash], &["alice"], None));
+    let pay = rights(&[Role::Pay], &[], None);
+    let cash = rights(&[Role::Cash], &["alice"], None);
     let credit = Operation::Credit { account: account("alice"), amount: money(5), memo: String::new() };
     for operation in [
         credit.clone(),
@@ -117,7 +119,8 @@ fn world_on_either_side_requires_cash_for_every_verb() {
 
 #[test]
 fn ending_a_hold_requires_its_payer_in_scope_or_an_approver() {
-    let (pay, approve) = (rights(&[Role::Pay], &["shop"], Some("10")), rights(&[Role::Approve], &[], None));
+    let pay = rights(&[Role::Pay], &["shop"], Some("10"));
+    let approve = rights(&[Role::Approve], &[], None);
     let hold = |from: &str, four_eyes: bool| {
         let not_by = four_eyes.then(|| Author::parse("shop").unwrap());
         foreign(Pending { not_by, ..Pending::new(account(from), account("bob"), money(50), 1) })
@@ -160,8 +163,10 @@ fn approve_suffices_for_payouts_and_top_ups_and_moves_nothing_alone() {
 fn the_maker_of_a_four_eyes_hold_may_withdraw_it_but_not_post_it() {
     let maker = Author::parse("maker").unwrap();
     let hold = Pending { not_by: Some(maker), ..Pending::new(account("a"), account("b"), money(50), 1) };
-    let (own, hold) = (Hold { pending: hold.clone(), is_own: true }, foreign(hold));
-    let (pay, void) = (rights(&[Role::Pay], &["a"], None), Operation::Void { pending: RequestId::parse("h").unwrap() });
+    let own = Hold { pending: hold.clone(), is_own: true };
+    let hold = foreign(hold);
+    let pay = rights(&[Role::Pay], &["a"], None);
+    let void = Operation::Void { pending: RequestId::parse("h").unwrap() };
     assert_eq!(pay.check(&void, Some(&own)), Ok(()));
     assert_eq!(pay.check(&void, Some(&hold)), Err(Denied::Role(Role::Approve)));
     assert_eq!(pay.check(&post("h", None), Some(&own)), Err(Denied::Role(Role::Approve)));
@@ -179,7 +184,8 @@ fn above_its_limit_a_token_can_only_hold_for_four_eyes() {
         memo: String::new(),
         four_eyes,
     };
-    assert!(pay.check(&transfer("a", "b", 10), None).is_ok() && pay.check(&pending(true), None).is_ok());
+    assert!(pay.check(&transfer("a", "b", 10), None).is_ok());
+    assert!(pay.check(&pending(true), None).is_ok());
     for operation in [transfer("a", "b", 11), pending(false)] {
         assert_eq!(pay.check(&operation, None), Err(Denied::Limit(money(11))));
     }
@@ -201,11 +207,16 @@ fn put_and_asset_are_denied_to_every_role() {
 
 #[test]
 fn reads_are_limited_to_scopes_except_for_audit() {
-    let (limited, audit) = (rights(&[Role::Pay], &["shop"], None), rights(&[Role::Audit], &["shop"], None));
-    assert!(limited.sees(&account("shop")) && !limited.sees(&account("alice")) && !limited.sees_all());
-    assert!(audit.sees(&account("alice")) && audit.sees_all());
+    let limited = rights(&[Role::Pay], &["shop"], None);
+    let audit = rights(&[Role::Audit], &["shop"], None);
+    assert!(limited.sees(&account("shop")));
+    assert!(!limited.sees(&account("alice")));
+    assert!(!limited.sees_all());
+    assert!(audit.sees(&account("alice")));
+    assert!(audit.sees_all());
     assert!(rights(&[Role::Read], &[], None).sees_all());
-    assert!(Scope::try_from("*".to_owned()).is_ok() && Scope::try_from("a b".to_owned()).is_err());
+    assert!(Scope::try_from("*".to_owned()).is_ok());
+    assert!(Scope::try_from("a b".to_owned()).is_err());
 }
 
 #[test]
@@ -257,10 +268,13 @@ fn a_limit_per_asset_overrides_the_general_one_and_excludes_other_assets_without
         rights(&[Role::Pay], &[], Some(up_to)).check(&pay, None).is_ok()
     };
     for limits in ["500,60000:JPY", "500 EUR,JPY=60000", "EUR:500,60000JPY"] {
-        assert!(may(limits, "500.00", "EUR") && may(limits, "60000", "JPY"), "{limits}");
-        assert!(!may(limits, "500.01", "EUR") && !may(limits, "60001", "JPY"), "{limits}");
+        assert!(may(limits, "500.00", "EUR"), "{limits}");
+        assert!(may(limits, "60000", "JPY"), "{limits}");
+        assert!(!may(limits, "500.01", "EUR"), "{limits}");
+        assert!(!may(limits, "60001", "JPY"), "{limits}");
     }
-    assert!(!may("500:EUR", "0.01", "USD") && !may("500,5:USD", "6.00", "USD"));
+    assert!(!may("500:EUR", "0.01", "USD"));
+    assert!(!may("500,5:USD", "6.00", "USD"));
     for text in ["", "EUR", "500:", ":500", "500:eur", "1,000:EUR", "-5:EUR", "5:EUR:USD", "1e3", "1E3", "5K", "€5"] {
         assert!(Limit::try_from(text.to_owned()).is_err(), "{text}");
     }
@@ -269,7 +283,8 @@ fn a_limit_per_asset_overrides_the_general_one_and_excludes_other_assets_without
 #[test]
 fn a_refund_above_the_limit_is_not_sent_to_a_four_eyes_hold() {
     let denied = rights(&[Role::Pay], &[], Some("50")).check(&reverse(transfer("a", "b", 100), 100), None).unwrap_err();
-    assert!(denied.code() == "above_limit" && !denied.to_string().contains("hold"), "{denied}");
+    assert_eq!(denied.code(), "above_limit", "{denied}");
+    assert!(!denied.to_string().contains("hold"), "{denied}");
 }
 
 #[test]
@@ -284,6 +299,6 @@ fn a_line_between_other_accounts_does_not_inherit_its_holds_memo() {
     let row = Moved { height: 1, index: 0, time_ms: 1, entry, hold: None, related };
     for (scope, memo) in [("b", "private"), ("shop", "private"), ("fees", "")] {
         let lines = rights(&[Role::Read], &[scope], None).redacted_lines(&row);
-        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.memo)), [memo], "{scope}");
+        assert_eq!(lines.iter().map(|line| line.memo).collect::<Vec<_>>(), [memo], "{scope}");
     }
 }

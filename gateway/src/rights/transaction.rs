@@ -61,7 +61,9 @@ impl<'a> Check<'a> {
                 if leg.to.is_world() { rights.check_payee(&Account::world(leg.amount.asset)) } else { Ok(()) }
             }
             Step::Draw { from, to, amount, .. } => {
-                from.iter().try_for_each(|source| rights.check_payment(source, to))?;
+                for source in from {
+                    rights.check_payment(source, to)?;
+                }
                 if amount.is_none() && rights.is_limited() { Err(Denied::Sweep) } else { Ok(()) }
             }
             Step::Hold { id, leg: Leg { from, to, amount, .. }, four_eyes, .. } => {

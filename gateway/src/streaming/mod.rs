@@ -56,7 +56,8 @@ impl Download {
         mut start: Vec<u8>,
         pieces: impl Stream<Item = Result<Vec<u8>, ApiError>> + Send + 'static,
     ) -> Result<Response, Problem> {
-        let (mut pieces, deadline) = (Box::pin(pieces), Instant::now() + WHOLE_TIME_MAX);
+        let mut pieces = Box::pin(pieces);
+        let deadline = Instant::now() + WHOLE_TIME_MAX;
         while start.len() < WHOLE_BYTES_MAX
             && let Ok(piece) = timeout_at(deadline, pieces.try_next()).await
         {

@@ -38,7 +38,8 @@ impl Spool {
             file.rewind().map(|()| file)
         });
         let read = |file: io::Result<SpooledTempFile>| -> io::Result<_> {
-            let (mut file, mut piece) = (file?, Vec::new());
+            let mut file = file?;
+            let mut piece = Vec::new();
             (&mut file).take(PIECE_BYTES).read_to_end(&mut piece)?;
             Ok((!piece.is_empty()).then_some((piece, Ok(file))))
         };
@@ -61,9 +62,12 @@ mod tests {
 
     #[tokio::test]
     async fn long_text_comes_back_whole_in_bounded_pieces() {
-        let (mut spool, line) = (Spool::default(), "größe\n".repeat(1_000));
+        let mut spool = Spool::default();
+        let line = "größe\n".repeat(1_000);
         let count = 2 * MEMORY_BYTES_MAX / line.len();
-        (0..count).for_each(|_| spool.push(&line));
+        for _ in 0..count {
+            spool.push(&line);
+        }
         let pieces: Vec<Vec<u8>> = spool.into_pieces().try_collect().await.expect("a temporary file");
         assert!(pieces.iter().all(|piece| piece.len() as u64 <= PIECE_BYTES));
         assert!(pieces.concat() == line.repeat(count).as_bytes());

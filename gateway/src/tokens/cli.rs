@@ -282,7 +282,7 @@ impl Cli<'_> {
             ));
         }
         let own = document.entries.iter().filter_map(|entry| entry.token()).filter(|token| !chain.knows(&token.sha256));
-        let own = Vec::from_iter(own.map(|token| token.name.to_string()));
+        let own: Vec<_> = own.map(|token| token.name.to_string()).collect();
         if self.uses_cluster && !own.is_empty() {
             output::note(format_args!("Only in this machine's tokens file: {}.", some_of(&own, ", ")));
         }
@@ -382,5 +382,7 @@ fn announce(Issued { expires, warnings, .. }: &Issued, asked: Option<&str>) {
 }
 
 fn warn(warnings: &[String]) {
-    warnings.iter().for_each(|warning| output::note(format_args!("warning: {warning}")));
+    for warning in warnings {
+        output::note(format_args!("warning: {warning}"));
+    }
 }

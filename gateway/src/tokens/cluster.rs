@@ -118,7 +118,9 @@ pub async fn revoke(
 pub fn used_on(chain: &ChainTokens, except: &BTreeSet<Hash>) -> UsedNamesAndPrefixes {
     let mut used = UsedNamesAndPrefixes::default();
     let others = chain.live.values().filter(|secret| !except.contains(&secret.token.sha256));
-    others.for_each(|secret| used.add_token(&secret.token));
+    for secret in others {
+        used.add_token(&secret.token);
+    }
     used
 }
 

@@ -89,12 +89,13 @@ pub(super) fn token_of(args: AddArgs) -> Result<Token, Failure> {
     }
     let accounts = accounts.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
     let up_to = up_to.into_iter().map(Limit::try_from).collect::<Result<_, _>>();
-    let (accounts, up_to) =
-        (accounts.map_err(|why| bad_argument("--account", why))?, up_to.map_err(|why| bad_argument("--up-to", why))?);
+    let accounts = accounts.map_err(|why| bad_argument("--account", why))?;
+    let up_to = up_to.map_err(|why| bad_argument("--up-to", why))?;
     let payees = payees.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
     let payees = payees.map_err(|why| bad_argument("--payee", why))?;
     let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| bad_argument("--ids", why))?;
-    let (expires, rights) = (expiry(expires.as_deref())?, Rights { roles, accounts, payees, up_to });
+    let expires = expiry(expires.as_deref())?;
+    let rights = Rights { roles, accounts, payees, up_to };
     rights.validate(["--role", "--account", "--up-to"]).map_err(Failure::Usage)?;
     let is_restricted = !rights.accounts.is_empty() || !rights.payees.is_empty() || !rights.up_to.is_empty();
     if rights.is_metrics_only() && (is_restricted || ids.is_some()) {
@@ -130,7 +131,8 @@ pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, F
     if is_revoked || kept::revocations(path)?.contains_key(&token.sha256) {
         return Err(Failure::Usage(format!("token {name} was revoked; remove it with: token revoke {name} --local")));
     }
-    (token.old_sha256, token.old_expires) = (Some(token.sha256), token.expires);
+    token.old_sha256 = Some(token.sha256);
+    token.old_expires = token.expires;
     token.expires = expires.or(token.expires);
     let issued = issue(path, &document, &mut token, secret::generate()?);
     document.entries[at].set(token);

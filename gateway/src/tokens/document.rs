@@ -103,10 +103,9 @@ impl Document {
 
     fn disable_shared_names(&mut self) {
         let mut counts = HashMap::<String, usize>::new();
-        self.entries
-            .iter()
-            .filter_map(TokenTable::name)
-            .for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
+        for name in self.entries.iter().filter_map(TokenTable::name) {
+            *counts.entry(name.to_owned()).or_default() += 1;
+        }
         for entry in &mut self.entries {
             if entry.token().is_some_and(|token| token.needs_unique_name() && counts[token.name.as_str()] > 1) {
                 let problem = format!("line {}: `name`: another token has the same name", entry.line);
@@ -148,7 +147,9 @@ impl Document {
                 let comments: String = entry.text.lines().map(|line| format!("# {line}\n")).collect();
                 self.head = format!("{comments}\n{}", self.head);
             }
-            entry.ids().into_iter().for_each(|ids| self.reserve(ids));
+            if let Some(ids) = entry.ids() {
+                self.reserve(ids);
+            }
         }
         !removed.is_empty()
     }
@@ -169,7 +170,7 @@ impl Document {
             return;
         }
         self.reserved.push(ids.clone());
-        let list = Value::from(Vec::from_iter(self.reserved.iter().map(RequestId::as_str)));
+        let list = Value::from(self.reserved.iter().map(RequestId::as_str).collect::<Vec<_>>());
         self.set_in_head("reserved", &list);
     }
 
@@ -233,7 +234,8 @@ impl TokenTable {
     /// Replaces its token.
     pub fn set(&mut self, token: Token) {
         let comments: String = self.text.split_inclusive('\n').take_while(|line| is_comment(line)).collect();
-        (self.text, self.state) = (comments + &entry::render(&token), ParseResult::Valid(Box::new(token)));
+        self.text = comments + &entry::render(&token);
+        self.state = ParseResult::Valid(Box::new(token));
     }
 }
 
@@ -248,7 +250,10 @@ fn is_comment(line: &str) -> bool {
 
 /// The head, then each entry. A misspelt header starts an entry too, so that it does not spoil the one before.
 fn split(text: &str) -> Vec<&str> {
-    let (mut sections, mut start, mut end, mut comments) = (Vec::new(), 0, 0, 0);
+    let mut sections = Vec::new();
+    let mut start = 0;
+    let mut end = 0;
+    let mut comments = 0;
     for line in text.split_inclusive('\n') {
         let header = line.trim_start().strip_prefix("[[").and_then(|rest| rest.split(']').next());
         if header.is_some_and(|name| !name.contains('.')) {

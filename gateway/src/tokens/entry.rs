@@ -116,7 +116,8 @@ impl Section {
         }
         let rights = Rights { roles, accounts, payees: payees.unwrap_or_default(), up_to };
         rights.validate(["`roles`", "`accounts`", "`up_to`"])?;
-        let (sha256, old_sha256) = (sha256.0, old_sha256.map(|hex| hex.0));
+        let sha256 = sha256.0;
+        let old_sha256 = old_sha256.map(|hex| hex.0);
         Ok(Some(Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights }))
     }
 }
@@ -124,7 +125,8 @@ impl Section {
 /// The text of a token's entry.
 pub fn render(token: &Token) -> String {
     let Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights } = token.clone();
-    let (is_extended, is_metrics) = (is_extended(&rights), rights.is_metrics_only());
+    let is_extended = is_extended(&rights);
+    let is_metrics = rights.is_metrics_only();
     let Rights { mut roles, accounts, payees, mut up_to } = rights;
     // Every other role includes it.
     roles.retain(|role| *role != Role::Metrics);

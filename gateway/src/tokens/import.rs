@@ -80,7 +80,9 @@ pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
     // Last, because the name of a revoked secret keeps a repeated import from moving that secret's successor.
     let mut removed = kept::removals(path)?;
     for token in document.entries.iter().filter_map(|entry| entry.token()) {
-        token.secrets().for_each(|sha256| _ = removed.remove(&sha256));
+        for sha256 in token.secrets() {
+            _ = removed.remove(&sha256);
+        }
     }
     removed.retain(|sha256, _| !chain.revoked.contains_key(sha256));
     node.write(removed.iter().map(|(sha256, name)| chain::revocation(*sha256, name)).collect())

@@ -46,7 +46,7 @@ impl ClusterCopy {
             return Ok(Self::default());
         }
         let stored: StoredCopy = serde_json::from_slice(&bytes).map_err(|error| storage::invalid(&path, error))?;
-        let settings = Vec::from_iter(stored.settings.into_iter().map(|(key, value)| Setting::new(key, value)));
+        let settings: Vec<_> = stored.settings.into_iter().map(|(key, value)| Setting::new(key, value)).collect();
         Ok(Self { cluster: stored.cluster.map(|hex| hex.0), tokens: ChainTokens::of(&settings) })
     }
 
@@ -97,7 +97,7 @@ fn removals_path(tokens_file: &Path) -> PathBuf {
 }
 
 fn write_rows(path: &Path, rows: impl IntoIterator<Item = (Hash, String)>) -> Result<(), Failure> {
-    storage::write(path, &String::from_iter(rows.into_iter().map(|(sha256, name)| format!("{sha256} {name}\n"))))
+    storage::write(path, &rows.into_iter().map(|(sha256, name)| format!("{sha256} {name}\n")).collect::<String>())
 }
 
 fn read_rows(path: &Path) -> Result<Vec<(Hash, String)>, Failure> {

@@ -55,7 +55,7 @@ pub fn renewed(document: &Document, chain: &ChainTokens, revoked_here: &Revocati
     let in_file = document.entries.iter().filter_map(|entry| entry.token());
     let all = chain.live.values().map(|secret| &*secret.token).chain(in_file);
     let is_renewed = |token: &&Token| old_secret(token, chain, revoked_here).is_some_and(|old| !old.has_expired());
-    let names = BTreeSet::from_iter(all.filter(is_renewed).map(|token| token.name.to_string()));
+    let names: BTreeSet<_> = all.filter(is_renewed).map(|token| token.name.to_string()).collect();
     names.into_iter().collect()
 }
 

@@ -168,7 +168,7 @@ impl Tokens {
     pub fn without_revoked(&self, path: &Path) -> Option<Self> {
         let start = storage::read(path, storage::WRITE_BYTES_MAX).ok()?;
         let start = String::from_utf8_lossy(&start);
-        let names = Vec::from_iter(document::tombstones(&start));
+        let names: Vec<_> = document::tombstones(&start).collect();
         let is_revoked = |token: &Token| names.contains(&token.name.as_str());
         self.by_sha256.values().any(|token| is_revoked(token)).then(|| {
             let mut left = self.clone();

@@ -103,7 +103,7 @@ impl Node {
         let deadline = Instant::now() + SPREAD_WAIT;
         loop {
             let members = self.0.leader_status().await?.members.into_iter();
-            let behind = Vec::from_iter(members.filter(|member| member.height < height));
+            let behind: Vec<_> = members.filter(|member| member.height < height).collect();
             if behind.iter().all(|member| !member.reachable) || Instant::now() >= deadline {
                 return Ok(behind.into_iter().map(|member| member.id).collect());
             }

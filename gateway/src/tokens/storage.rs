@@ -62,7 +62,8 @@ fn unusable(path: &Path) -> impl FnOnce(io::Error) -> Failure {
     let path = path.to_owned();
     move |error| match error.kind() {
         io::ErrorKind::PermissionDenied => {
-            let (uid, path) = (rustix::process::geteuid().as_raw(), path.display());
+            let uid = rustix::process::geteuid().as_raw();
+            let path = path.display();
             let user = raftbank_service::user_name(uid).unwrap_or_else(|| uid.to_string());
             Failure::Usage(format!(
                 "http.tokens = \"{path}\" cannot be used: {error}; the file and its directory must belong to the gateway's \

@@ -41,7 +41,8 @@ fn problems(path: &Path) -> String {
 }
 
 fn args(name: &str, ids: Option<&str>) -> AddArgs {
-    let (roles, accounts) = (vec![Role::Pay, Role::Read], vec!["shop:*".to_owned()]);
+    let roles = vec![Role::Pay, Role::Read];
+    let accounts = vec!["shop:*".to_owned()];
     AddArgs {
         name: name.to_owned(),
         roles,
@@ -68,18 +69,23 @@ fn secret_authenticates_until_it_is_revoked() {
     let tokens = Tokens::load(&path).unwrap();
     let token = tokens.find(&secret).unwrap();
     assert_eq!((token.name.as_str(), token.rights.roles.len()), ("shop", 2));
-    assert!(tokens.find(&secret[1..]).is_none() && tokens.find("").is_none());
+    assert!(tokens.find(&secret[1..]).is_none());
+    assert!(tokens.find("").is_none());
     assert!(add(&path, args("shop", None)).is_err(), "one token has the name");
     assert!(list(&path).unwrap().contains("shop  pay,read  shop:*    10.5   -"), "{}", list(&path).unwrap());
     let newer = renew(&path, "shop", false, None).unwrap().unwrap();
     let both = Tokens::load(&path).unwrap();
-    assert!(both.have(&token) && both.find(&newer).is_some(), "the old one works still");
+    assert!(both.have(&token), "the old one works still");
+    assert!(both.find(&newer).is_some(), "the old one works still");
     assert_eq!(renew(&path, "shop", true, None).unwrap(), None);
     let one = Tokens::load(&path).unwrap();
-    assert!(!one.have(&token) && one.find(&newer).is_some() && renew(&path, "x", true, None).is_err());
+    assert!(!one.have(&token));
+    assert!(one.find(&newer).is_some());
+    assert!(renew(&path, "x", true, None).is_err());
     let token = one.find(&newer).unwrap();
     revoke(&path, "shop").unwrap();
-    assert!(!Tokens::load(&path).unwrap().have(&token) && revoke(&path, "shop").is_err());
+    assert!(!Tokens::load(&path).unwrap().have(&token));
+    assert!(revoke(&path, "shop").is_err());
 }
 
 #[test]
@@ -105,8 +111,11 @@ fn id_prefix_is_reserved_for_its_token() {
     let tokens = Tokens::load(&path).unwrap();
     let may =
         |secret: &str, id: &str| tokens.check_id(&tokens.find(secret).unwrap(), &RequestId::parse(id).unwrap()).is_ok();
-    assert!(may(&shop, "shop:7") && !may(&shop, "7") && !may(&other, "shop:7"));
-    assert!(may(&free, "7") && !may(&free, "shop:7"));
+    assert!(may(&shop, "shop:7"));
+    assert!(!may(&shop, "7"));
+    assert!(!may(&other, "shop:7"));
+    assert!(may(&free, "7"));
+    assert!(!may(&free, "shop:7"));
     let gone = tokens.find(&shop).unwrap();
     revoke(&path, "shop").unwrap();
     let tokens = Tokens::load(&path).unwrap();
@@ -126,7 +135,8 @@ fn metrics_token_is_stored_without_a_role_that_older_gateways_reject() {
     let only = add(&path, metrics).unwrap();
     let both = add(&path, AddArgs { roles: vec![Role::Metrics, Role::Pay], ..args("shop", None) }).unwrap();
     let text = fs::read_to_string(&path).unwrap();
-    assert!(text.contains("roles = []\naccounts = [\"world:METRICSONLY\"]") && !text.contains("metrics"), "{text}");
+    assert!(text.contains("roles = []\naccounts = [\"world:METRICSONLY\"]"), "{text}");
+    assert!(!text.contains("metrics"), "{text}");
     let tokens = Tokens::load(&path).unwrap();
     assert!(tokens.find(&only).unwrap().rights.is_metrics_only());
     assert_eq!(tokens.find(&both).unwrap().rights.roles, [Role::Pay]);
@@ -148,10 +158,12 @@ fn expiring_token_is_unknown_to_older_gateways_and_never_becomes_permanent() {
     assert!(!works(&secret), "as 0.2.0 would rewrite the file");
 
     fs::write(&path, text.replace("2999-01-02", "2020-01-02")).unwrap();
-    assert!(!works(&secret) && list(&path).unwrap().ends_with("(expired)\n"));
+    assert!(!works(&secret));
+    assert!(list(&path).unwrap().ends_with("(expired)\n"));
     assert!(renew(&path, "temp", false, None).unwrap_err().to_string().contains("--expires"));
     let renewed = renew(&path, "temp", false, Some("1h")).unwrap().unwrap();
-    assert!(works(&renewed) && !works(&secret));
+    assert!(works(&renewed));
+    assert!(!works(&secret));
 }
 
 #[test]
@@ -185,11 +197,15 @@ fn invalid_entry_disables_only_its_token_and_survives_rewrites() {
         fs::write(&path, &edited).unwrap();
         let other = add(&path, args("other", None)).unwrap();
         let renewed = renew(&path, "other", false, None).unwrap().unwrap();
-        assert!(!works(&path, &till) && works(&path, &other) && works(&path, &renewed), "{bad}");
+        assert!(!works(&path, &till), "{bad}");
+        assert!(works(&path, &other), "{bad}");
+        assert!(works(&path, &renewed), "{bad}");
         let line = entry.lines().position(|line| line.contains(good)).unwrap() + 1;
         let found = problems(&path);
-        assert!(found.contains(&format!("line {line}:")) && found.contains(key), "{bad}: {found}");
-        assert!(add(&path, args("late", Some("till:"))).is_err() && renew(&path, "till", false, None).is_err());
+        assert!(found.contains(&format!("line {line}:")), "{bad}: {found}");
+        assert!(found.contains(key), "{bad}: {found}");
+        assert!(add(&path, args("late", Some("till:"))).is_err());
+        assert!(renew(&path, "till", false, None).is_err());
         revoke(&path, "other").unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap().trim_end(), edited.trim_end());
         revoke(&path, "till").unwrap();
@@ -204,7 +220,7 @@ fn other_spellings_of_the_file_load_and_can_be_edited() {
     let path = directory.path().join("tokens.toml");
     let first = add(&path, args("first", Some("a:"))).unwrap();
     let text = fs::read_to_string(&path).unwrap();
-    let fields = Vec::from_iter(text.lines().filter(|line| line.contains(" = "))).join(", ");
+    let fields = text.lines().filter(|line| line.contains(" = ")).collect::<Vec<_>>().join(", ");
     for text in [
         format!("\u{feff}{}", text.replace('\n', "\r\n")),
         format!("\u{feff}{}", text[text.find("[[").unwrap()..].trim_end()),
@@ -215,14 +231,17 @@ fn other_spellings_of_the_file_load_and_can_be_edited() {
         let second = add(&path, args("second", None)).unwrap();
         assert!(works(&path, &first), "{text}");
         revoke(&path, "first").unwrap();
-        assert!(!works(&path, &first) && works(&path, &second) && problems(&path).is_empty(), "{text}");
+        assert!(!works(&path, &first), "{text}");
+        assert!(works(&path, &second), "{text}");
+        assert!(problems(&path).is_empty(), "{text}");
         let whole: toml::Table = fs::read_to_string(&path).unwrap().parse().unwrap();
         assert_eq!(whole["reserved"].as_array().unwrap().len(), 1 + usize::from(text.contains("b:")));
     }
     fs::write(&path, "token = []\n").unwrap();
     assert!(works(&path, &add(&path, args("first", None)).unwrap()));
     fs::write(&path, format!("reserve = []\n{text}")).unwrap();
-    assert!(works(&path, &first) && problems(&path).contains("line 1: unknown key `reserve`"));
+    assert!(works(&path, &first));
+    assert!(problems(&path).contains("line 1: unknown key `reserve`"));
 }
 
 #[test]
@@ -236,11 +255,13 @@ fn full_file_takes_no_new_secret_but_revocations_take_effect() {
     let full = padded(storage::WRITE_BYTES_MAX - 10);
     fs::write(&path, &full).unwrap();
     assert!(add(&path, args("third", None)).unwrap_err().to_string().contains("4 MiB"));
-    assert!(renew(&path, "first", false, None).is_err() && fs::read_to_string(&path).unwrap() == full);
+    assert!(renew(&path, "first", false, None).is_err());
+    assert!(fs::read_to_string(&path).unwrap() == full);
 
     fs::write(&path, padded(storage::WRITE_BYTES_MAX + 1_000)).unwrap();
     revoke(&path, "first").unwrap();
-    assert!(!works(&path, &first) && works(&path, &second));
+    assert!(!works(&path, &first));
+    assert!(works(&path, &second));
 }
 
 #[test]
@@ -248,9 +269,11 @@ fn revocation_reaches_a_gateway_that_cannot_load_the_file() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let secrets = ["first", "second", "third"].map(|name| add(&path, args(name, None)).unwrap());
-    let (loaded, text) = (Tokens::load(&path).unwrap(), fs::read_to_string(&path).unwrap());
+    let loaded = Tokens::load(&path).unwrap();
+    let text = fs::read_to_string(&path).unwrap();
     fs::write(&path, text.replace("\"10.5\"", "\"10.5")).unwrap();
-    assert!(add(&path, args("fourth", None)).is_err() && loaded.without_revoked(&path).is_none());
+    assert!(add(&path, args("fourth", None)).is_err());
+    assert!(loaded.without_revoked(&path).is_none());
     revoke(&path, "first").unwrap();
     revoke(&path, "third").unwrap();
     let left = loaded.without_revoked(&path).unwrap();
@@ -285,7 +308,8 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_restriction() {
     for new in [spend, force, payee, AddArgs { up_to: vec!["5:EUR".to_owned()], ..args("new", Some("new:")) }] {
         let old_secret = add(&path, new.clone()).unwrap();
         let secret = renew(&path, "new", false, None).unwrap().unwrap();
-        assert!(works(&path, &secret) && works(&path, &old_secret));
+        assert!(works(&path, &secret));
+        assert!(works(&path, &old_secret));
         let token = Tokens::load(&path).unwrap().find(&secret).unwrap();
         assert_eq!((&token.rights.roles, token.expires.is_some()), (&new.roles, new.expires.is_some()));
 
@@ -294,17 +318,22 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_restriction() {
             assert!(!text.contains(&Hash::of(&[salt, secret.as_bytes()]).to_string()), "what they look up");
         }
         fs::write(&path, text.replace("roles = []", "roles = [\"pay\"]")).unwrap();
-        assert!(!works(&path, &secret) && problems(&path).contains("[token.rights]"), "an edit is not ignored");
+        assert!(!works(&path, &secret), "an edit is not ignored");
+        assert!(problems(&path).contains("[token.rights]"), "an edit is not ignored");
 
         // The keys that their commands keep. 0.2.0 also drops `expires`.
         let kept = &text[..text.find("[token.rights]").unwrap()];
-        assert!(kept.contains("roles = []\naccounts = [\"world:METRICSONLY\"]") && kept.contains("new:"), "{kept}");
+        assert!(kept.contains("roles = []\naccounts = [\"world:METRICSONLY\"]"), "{kept}");
+        assert!(kept.contains("new:"), "{kept}");
         for rewritten in
             [kept.to_owned(), kept.replace("expires = ", "x = ").replace("old_x", "#").replace("\nx", "\n#")]
         {
             fs::write(&path, rewritten).unwrap();
-            assert!(!works(&path, &secret) && !works(&path, &old_secret) && problems(&path).is_empty());
-            assert!(list(&path).unwrap().contains("(disabled)") && renew(&path, "new", false, Some("1h")).is_err());
+            assert!(!works(&path, &secret));
+            assert!(!works(&path, &old_secret));
+            assert!(problems(&path).is_empty());
+            assert!(list(&path).unwrap().contains("(disabled)"));
+            assert!(renew(&path, "new", false, Some("1h")).is_err());
         }
         revoke(&path, "new").unwrap();
     }
@@ -318,13 +347,16 @@ fn spend_token_owns_its_name_and_only_what_was_written_since_its_creation() {
     assert!(add(&path, spend("root")).unwrap_err().to_string().contains("user"));
     let secret = add(&path, spend("ada")).unwrap();
     let token = Tokens::load(&path).unwrap().find(&secret).unwrap();
-    let (name, created_ms) = (Some(&token.name), token.created_ms.unwrap());
-    assert!(token.is_author(name, created_ms) && !token.is_author(name, created_ms - 1));
+    let name = Some(&token.name);
+    let created_ms = token.created_ms.unwrap();
+    assert!(token.is_author(name, created_ms));
+    assert!(!token.is_author(name, created_ms - 1));
     assert!(!token.is_author(None, created_ms));
 
     add(&path, args("shop", None)).unwrap();
     fs::write(&path, fs::read_to_string(&path).unwrap().replace("\"shop\"", "\"ada\"")).unwrap();
-    assert!(!works(&path, &secret) && problems(&path).contains("same name"));
+    assert!(!works(&path, &secret));
+    assert!(problems(&path).contains("same name"));
 }
 
 #[test]
@@ -338,13 +370,15 @@ fn payees_survive_renewal_and_losing_them_ends_the_token() {
     add(&path, spend("merchant:*")).unwrap();
     let secret = renew(&path, "ada", false, None).unwrap().unwrap();
     renew(&path, "ada", true, None).unwrap();
-    assert!(works(&path, &secret) && list(&path).unwrap().ends_with("  merchant:*\n"));
+    assert!(works(&path, &secret));
+    assert!(list(&path).unwrap().ends_with("  merchant:*\n"));
 
     let text = fs::read_to_string(&path).unwrap();
     assert!(!text.contains(&Scheme::Extended.hash(&secret).to_string()), "what 0.4.0 looks up");
     for (edit, problem) in [("#", ""), ("payee =", "`payee`"), ("payees = [] #", "`payees` is empty")] {
         fs::write(&path, text.replace("payees =", edit)).unwrap();
-        assert!(!works(&path, &secret) && problems(&path).contains(problem), "{edit}");
+        assert!(!works(&path, &secret), "{edit}");
+        assert!(problems(&path).contains(problem), "{edit}");
     }
 }
 
@@ -366,7 +400,7 @@ fn id_is_reserved_exactly_if_it_begins_with_a_prefix() {
     let prefixes = ["a", "ab:", "abc", "b:1", "b:12:", "c:c"];
     let words = |length: u32| {
         let letter = |number: usize, at: u32| ["a", "b", "c", ":", "1", "2"][number / 6_usize.pow(at) % 6];
-        (0..6_usize.pow(length)).map(move |number| String::from_iter((0..length).map(|at| letter(number, at))))
+        (0..6_usize.pow(length)).map(move |number| (0..length).map(|at| letter(number, at)).collect::<String>())
     };
     for first in 0..prefixes.len() {
         let tokens =

@@ -40,7 +40,9 @@ impl WitnessMetrics {
 
     /// Starts over with the witnesses of a new configuration.
     pub(super) fn reset(&self, setup: Option<&Setup>) {
-        [&self.up, &self.inconsistent, &self.size].into_iter().for_each(Family::clear);
+        self.up.clear();
+        self.inconsistent.clear();
+        self.size.clear();
         self.latency.clear();
         self.required.set(setup.map_or(0, |setup| setup.required() as i64));
         for witness in setup.iter().flat_map(|setup| &setup.witnesses) {

@@ -150,7 +150,8 @@ mod tests {
         for (status, old_size, expected) in [(422, 3, true), (409, 5, true), (409, 3, false), (403, 5, false)] {
             let refusal = refusal(StatusCode::from_u16(status).unwrap(), &"a\n".repeat(9_000), old_size, 5);
             assert_eq!(matches!(refusal, NotCosigned::Inconsistent(_)), expected, "{refusal}");
-            assert!(refusal.to_string().len() < 500 && !refusal.to_string().contains('\n'));
+            assert!(refusal.to_string().len() < 500);
+            assert!(!refusal.to_string().contains('\n'));
         }
     }
 }

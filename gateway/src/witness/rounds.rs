@@ -53,7 +53,8 @@ pub async fn run(shared: &Witnesses, setup: &Setup, client: &NodeClient, metrics
 
 impl Rounds<'_> {
     async fn lead(&self, shared: &Witnesses) {
-        let (mut keys, mut last_error) = (self.setup.keys.clone().without_witnesses(), None);
+        let mut keys = self.setup.keys.clone().without_witnesses();
+        let mut last_error = None;
         loop {
             let checkpoint = verified_checkpoint(self.client, &mut keys).await;
             let head = checkpoint.as_ref().ok().map(|checkpoint| checkpoint.head.clone());
@@ -67,7 +68,9 @@ impl Rounds<'_> {
                     if last_error.replace(why.clone()).as_ref() != Some(&why) {
                         tracing::warn!("no checkpoint is submitted to the witnesses: {why}");
                     }
-                    self.setup.witnesses.iter().for_each(|witness| self.metrics.record_skipped(witness.key.name()));
+                    for witness in &self.setup.witnesses {
+                        self.metrics.record_skipped(witness.key.name());
+                    }
                     None
                 }
             };
@@ -82,7 +85,8 @@ impl Rounds<'_> {
 
     /// Waits for the current round's answers.
     async fn collect(&self, mut checkpoint: Checkpoint) -> Option<Witnessed> {
-        let (count, required) = (self.setup.witnesses.len(), self.setup.required());
+        let count = self.setup.witnesses.len();
+        let required = self.setup.required();
         let mut current = self.current.subscribe();
         // Each witness answers within its pause and two timeouts: one for an earlier round, and one for this.
         let _ = current.wait_for(|round| round.answers.len() == count || round.cosigned() >= required).await;
@@ -96,9 +100,13 @@ impl Rounds<'_> {
 
     /// Submits each round's head to one witness.
     async fn serve(&self, position: usize) {
-        let (witness, limit) = (&self.setup.witnesses[position], self.setup.timeout);
-        let (name, mut current) = (witness.key.name(), self.current.subscribe());
-        let (mut served, mut known, mut last_failure) = (0, 0, None);
+        let witness = &self.setup.witnesses[position];
+        let limit = self.setup.timeout;
+        let name = witness.key.name();
+        let mut current = self.current.subscribe();
+        let mut served = 0;
+        let mut known = 0;
+        let mut last_failure = None;
         let mut transport = Transport::new(&witness.endpoint, &self.setup.tls);
         loop {
             let pace = self.paces.borrow()[position];
@@ -123,8 +131,8 @@ impl Rounds<'_> {
                 log(name, &head, failure);
                 last_failure = failure.cloned();
             }
-            let (usage, has_failed) =
-                (transport.take_usage(), failure.is_some_and(|why| *why != NotCosigned::Overtaken));
+            let usage = transport.take_usage();
+            let has_failed = failure.is_some_and(|why| *why != NotCosigned::Overtaken);
             if let Some(asked) = usage.retry_after.filter(|_| has_failed) {
                 tracing::info!("witness {name} asks for a pause of {} s", asked.as_secs());
             }

@@ -60,7 +60,8 @@ impl Setup {
             };
             witnesses.push(Witness { key: key.clone(), endpoint });
         }
-        let (required, count) = (keys.witnesses_required(), witnesses.len());
+        let required = keys.witnesses_required();
+        let count = witnesses.len();
         if count < required {
             let why = format!(
                 "it requires {required} witnesses, but witness.urls has {count}; add URLs, or a line `witnesses {count}`"
@@ -74,7 +75,8 @@ impl Setup {
         let submission_key = read_submission_key(&config.submission_key, &keys)?;
         let authorities = witnesses.iter().any(|witness| witness.endpoint.is_https).then_some(&*config.ca_file);
         let tls = client_config(authorities).map_err(|error| invalid("witness.ca_file", &config.ca_file, error))?;
-        let (interval, timeout) = (Duration::from_millis(config.interval_ms), Duration::from_millis(config.timeout_ms));
+        let interval = Duration::from_millis(config.interval_ms);
+        let timeout = Duration::from_millis(config.timeout_ms);
         let pause = Duration::from_millis(config.pause_ms());
         Ok(Some(Self { keys, submission_key, witnesses, tls, interval, pause, timeout }))
     }
@@ -86,7 +88,7 @@ impl Setup {
 
     /// For `--check-config`.
     pub fn summary(&self) -> String {
-        let names = Vec::from_iter(self.witnesses.iter().map(|witness| witness.key.name()));
+        let names: Vec<_> = self.witnesses.iter().map(|witness| witness.key.name()).collect();
         format!("{} of {}", self.required(), names.join(", "))
     }
 }
@@ -96,7 +98,8 @@ impl Setup {
 /// # Errors
 /// The keys file is unusable, or the key's file cannot be written, is damaged, or belongs to another cluster.
 pub fn submission_key(config: &config::Witness) -> Result<(VerifierKey, bool), Failure> {
-    let (keys, path) = (read_keys(config)?, &config.submission_key);
+    let keys = read_keys(config)?;
+    let path = &config.submission_key;
     let is_new = !exists(path)?;
     if is_new {
         let mut seed = [0; 32];
@@ -123,7 +126,8 @@ fn read_keys(config: &config::Witness) -> Result<Keys, Failure> {
 fn read_submission_key(path: &Path, keys: &Keys) -> Result<SignerKey, Failure> {
     let key = SignerKey::parse(&read(SUBMISSION_KEY, path, KEY_BYTES_MAX)?);
     let key = key.map_err(|error| invalid(SUBMISSION_KEY, path, error))?;
-    let (public, origin) = (key.verifier(), keys.origin());
+    let public = key.verifier();
+    let origin = keys.origin();
     if public.name() != origin || public.kind() != KeyKind::Node {
         let why = format!(
             "it is not a submission key for {origin}. After a restore or --refound, delete it, run `raftbank-httpd \

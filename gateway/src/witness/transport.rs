@@ -55,9 +55,11 @@ struct Connection {
 
 impl Transport {
     pub fn new(endpoint: &Endpoint, tls: &Arc<ClientConfig>) -> Self {
-        let (host, port) = (endpoint.host.to_str(), endpoint.port);
+        let host = endpoint.host.to_str();
+        let port = endpoint.port;
         let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-        let (dialer, tls) = (Dialer::new(&address), TlsConnector::from(Arc::clone(tls)));
+        let dialer = Dialer::new(&address);
+        let tls = TlsConnector::from(Arc::clone(tls));
         Self { endpoint: endpoint.clone(), tls, dialer, idle: None, is_suspect: false, usage: Usage::default() }
     }
 
@@ -111,7 +113,8 @@ impl Transport {
         let header = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
         self.usage.retry_after = header.and_then(|value| retry_after(value, SystemTime::now()));
         let body = to_bytes(Body::new(body), RESPONSE_BYTES_MAX).await?;
-        (self.idle, self.is_suspect) = (Some((connection, Instant::now())), false);
+        self.idle = Some((connection, Instant::now()));
+        self.is_suspect = false;
         Ok((head.status, String::from_utf8_lossy(&body).into_owned()))
     }
 }
@@ -167,7 +170,8 @@ mod tests {
             // Not `eprintln`, which the test harness would hide.
             return std::io::stderr().write_all(b"\nskipped: openssl is not installed\n").unwrap();
         }
-        let (certificate, key) = (dir.path().join("certificate"), dir.path().join("key"));
+        let certificate = dir.path().join("certificate");
+        let key = dir.path().join("key");
         let acceptor = TlsAcceptor::from(Identity::load((&certificate, &key)).unwrap().config);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = Endpoint::parse(&format!("https://{}", listener.local_addr().unwrap())).unwrap();

@@ -30,7 +30,9 @@ fn read_sources(path: &Path, all: &mut String) {
         return;
     }
     if path.is_dir() {
-        fs::read_dir(path).unwrap().for_each(|entry| read_sources(&entry.unwrap().path(), all));
+        for entry in fs::read_dir(path).unwrap() {
+            read_sources(&entry.unwrap().path(), all);
+        }
     } else if path.extension().is_some_and(|extension| extension == "rs") {
         let source = fs::read_to_string(path).unwrap();
         all.push_str(source.split("\nmod tests {").next().unwrap());
@@ -72,11 +74,13 @@ fn the_reference_lists_exactly_the_codes_in_use() {
         read_sources(&workspace().join(directory), &mut sources);
     }
     let used = CONSTRUCTORS.iter().flat_map(|constructor| sources.split(constructor).skip(1).filter_map(leading_code));
-    let mut used = BTreeSet::from_iter(used);
+    let mut used: BTreeSet<_> = used.collect();
     let names = fs::read_to_string(workspace().join(NAMES)).unwrap();
     used.extend(names.split(" = ").skip(1).filter_map(leading_code));
-    assert!(used.contains("bad_json") && used.contains("bad_row"), "the scan is broken: {used:?}");
-    let missing = Vec::from_iter(used.iter().filter(|code| !http_statuses.contains_key(**code)));
-    let unused = Vec::from_iter(http_statuses.keys().filter(|code| !sources.contains(&format!("\"{code}\""))));
-    assert!(missing.is_empty() && unused.is_empty(), "error-codes.md: add {missing:?}, remove {unused:?}");
+    assert!(used.contains("bad_json"), "the scan is broken: {used:?}");
+    assert!(used.contains("bad_row"), "the scan is broken: {used:?}");
+    let missing: Vec<_> = used.iter().filter(|code| !http_statuses.contains_key(**code)).collect();
+    let unused: Vec<_> = http_statuses.keys().filter(|code| !sources.contains(&format!("\"{code}\""))).collect();
+    assert!(missing.is_empty(), "error-codes.md: add {missing:?}, remove {unused:?}");
+    assert!(unused.is_empty(), "error-codes.md: add {missing:?}, remove {unused:?}");
 }

@@ -55,9 +55,9 @@ struct Shared<'a> {
 
 impl<'a> Shared<'a> {
     fn new(document: &'a Value) -> Self {
-        let all = Vec::from_iter(operations(document).map(|(_, _, operation)| operation));
+        let all: Vec<_> = operations(document).map(|(_, _, operation)| operation).collect();
         let (writes, others): (Vec<&Value>, Vec<&Value>) = all.iter().partition(|operation| is_write(operation));
-        let mut errors = Vec::from_iter(error_statuses(&all[0]["responses"]));
+        let mut errors: Vec<_> = error_statuses(&all[0]["responses"]).collect();
         errors.retain(|status| all.iter().all(|operation| operation["responses"].get(status).is_some()));
         let mut write_parameters = parameters(writes[0]);
         write_parameters.retain(|row| writes.iter().all(|write| parameters(write).contains(row)));
@@ -84,10 +84,12 @@ impl<'a> Shared<'a> {
     }
 
     fn route(&self, operation: &Value) -> Vec<String> {
-        let (summary, id) = (text(&operation["summary"]), text(&operation["operationId"]));
+        let summary = text(&operation["summary"]);
+        let id = text(&operation["operationId"]);
         let mut opening = format!("**{}** (`{id}`).", summary.trim_end_matches('.'));
         let mut own = parameters(operation);
-        let (mut responses, is_write) = (self.responses(&operation["responses"]), is_write(operation));
+        let mut responses = self.responses(&operation["responses"]);
+        let is_write = is_write(operation);
         if is_write {
             assert_eq!(responses, self.responses(self.write_responses), "{id} responds unlike the other writes");
             responses.clear();
@@ -114,10 +116,10 @@ impl<'a> Shared<'a> {
                 schema if schema["type"] == "string" => format!("`{media_type}`"),
                 schema => type_of(schema),
             });
-            let bodies = Vec::from_iter(bodies).join(" or ");
+            let bodies = bodies.collect::<Vec<_>>().join(" or ");
             sentences.push(format!("Response {status}, {bodies}: {}", text(&response["description"])));
         }
-        let errors = Vec::from_iter(error_statuses(responses).filter(|status| !self.errors.contains(status)));
+        let errors: Vec<_> = error_statuses(responses).filter(|status| !self.errors.contains(status)).collect();
         if !errors.is_empty() {
             sentences.push(format!("Other errors: {}.", errors.join(", ")));
         }
@@ -151,8 +153,10 @@ impl Common {
     /// Takes the most frequent definition of each name, if it is frequent enough.
     fn new(heading: &'static str, all: impl Iterator<Item = Row>) -> Self {
         let mut uses = BTreeMap::<Row, usize>::new();
-        all.for_each(|row| *uses.entry(row.definition()).or_default() += 1);
-        let mut frequent = Vec::from_iter(uses.into_iter().filter(|(_, count)| *count >= COMMON_USES_MIN));
+        for row in all {
+            *uses.entry(row.definition()).or_default() += 1;
+        }
+        let mut frequent: Vec<_> = uses.into_iter().filter(|(_, count)| *count >= COMMON_USES_MIN).collect();
         frequent.sort_by(|(a, a_count), (b, b_count)| a.name.cmp(&b.name).then(b_count.cmp(a_count)));
         frequent.dedup_by(|(a, _), (b, _)| a.name == b.name);
         Self { heading, rows: frequent.into_iter().map(|(row, _)| row).collect() }
@@ -163,7 +167,7 @@ impl Common {
         let (common, own): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| self.rows.contains(&row.definition()));
         let names = |is_required: bool| {
             let rows = common.iter().filter(|row| row.is_required == is_required);
-            Vec::from_iter(rows.map(|row| format!("`{}`", row.name))).join(", ")
+            rows.map(|row| format!("`{}`", row.name)).collect::<Vec<_>>().join(", ")
         };
         let names = match (names(true), names(false)) {
             (required, optional) if required.is_empty() => optional,
@@ -258,10 +262,10 @@ fn type_of(schema: &Value) -> String {
     }
     if schema["oneOf"].is_array() {
         let variants = items(&schema["oneOf"]).filter(|variant| variant["type"] != "null");
-        return Vec::from_iter(variants.map(type_of)).join(" or ");
+        return variants.map(type_of).collect::<Vec<_>>().join(" or ");
     }
     let values = items(&schema["enum"]).chain(items(&schema["x-extensible-enum"]));
-    let values = Vec::from_iter(values.map(|value| format!("`{}`", text(value))));
+    let values: Vec<_> = values.map(|value| format!("`{}`", text(value))).collect();
     // Error codes have a page of their own, and other values are often in the description.
     if values.iter().any(|value| value == "`insufficient_funds`") {
         return "string ([codes](error-codes.md))".to_owned();
@@ -296,7 +300,7 @@ fn definitions(noun: &str, rows: &[Row]) -> Option<String> {
         }
     });
     let head = is_table.then(|| format!("| {noun} | type | description |\n| --- | --- | --- |"));
-    (!rows.is_empty()).then(|| Vec::from_iter(head.into_iter().chain(lines)).join("\n"))
+    (!rows.is_empty()).then(|| head.into_iter().chain(lines).collect::<Vec<_>>().join("\n"))
 }
 
 fn paragraphs(prose: &str) -> Vec<String> {

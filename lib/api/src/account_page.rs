@@ -39,7 +39,9 @@ impl AccountQuery {
         let limit = ACCOUNT_ROWS_MAX.min(self.limit as usize);
         let patterns = Patterns::new(&self.patterns);
         // The heap's top is the last name of the page so far, with its slot in `values`.
-        let (mut names, mut values, mut more) = (BinaryHeap::new(), Vec::new(), 0);
+        let mut names = BinaryHeap::new();
+        let mut values = Vec::new();
+        let mut more = 0;
         let matches = |name: &str| name > self.after.as_str() && self.is_part_of(name) && patterns.allow(name);
         for (name, value) in rows.filter(|(name, _)| matches(name)) {
             if values.len() < limit {
@@ -118,7 +120,8 @@ mod tests {
         let mut sorted = NAMES;
         sorted.sort_unstable();
         for limit in 1..=8 {
-            let (mut query, mut seen) = (AccountQuery { limit, ..AccountQuery::default() }, Vec::new());
+            let mut query = AccountQuery { limit, ..AccountQuery::default() };
+            let mut seen = Vec::new();
             while seen.len() < NAMES.len() {
                 let (names, more) = page(&query);
                 query.after = names[names.len() - 1].to_owned();

@@ -123,7 +123,8 @@ mod tests {
 
         let mut many = Many::default();
         assert!(!many.push(&vec![7; MANY_BYTES_MAX - 3]));
-        assert!(many.push(&vec![7; MANY_BYTES_MAX - 4]) && !many.push(b""));
+        assert!(many.push(&vec![7; MANY_BYTES_MAX - 4]));
+        assert!(!many.push(b""));
         let mut bytes = many.into_bytes();
         assert_eq!(unpack(&bytes).unwrap().len(), 1);
         bytes.push(0);

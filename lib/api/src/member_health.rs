@@ -105,7 +105,7 @@ pub enum Condition {
 /// cannot win if one of the others has a longer log.
 pub fn largest_connected_group(voters: &[&MemberHealth]) -> usize {
     let Some((first, rest)) = voters.split_first() else { return 0 };
-    let neighbours = Vec::from_iter(rest.iter().copied().filter(|other| first.hears(other) && other.hears(first)));
+    let neighbours: Vec<_> = rest.iter().copied().filter(|other| first.hears(other) && other.hears(first)).collect();
     let with_first = 1 + largest_connected_group(&neighbours);
     if neighbours.len() == rest.len() { with_first } else { with_first.max(largest_connected_group(rest)) }
 }

@@ -281,7 +281,9 @@ impl NodeReply {
             Self::Written(written) | Self::WrittenWithBalances { written, .. } => judge(written),
             Self::Executed(reply) => judge(&mut reply.written),
             Self::WrittenMany { results } | Self::ExecutedMany { results, .. } => {
-                results.iter_mut().flatten().for_each(judge)
+                for result in results.iter_mut().flatten() {
+                    judge(result);
+                }
             }
             _ => {}
         }

@@ -186,7 +186,8 @@ impl From<NodeRequest> for Routed {
         use Route::{Daemon, Index, Leader, Local};
         use {DaemonRequest as D, IndexQuery as I, LeaderRequest as W, LocalRequest as L, NodeRequest as N};
 
-        let (level, mut required_height) = (request.level(), 0);
+        let level = request.level();
+        let mut required_height = 0;
         let wants_all = matches!(request, N::Execute { .. } | N::ExecuteDryRun { .. });
         let mut at_height = |height_min, route| {
             required_height = height_min;

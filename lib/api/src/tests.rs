@@ -266,7 +266,10 @@ fn status_and_events() {
     check(NodeReply::Event(block), event(1).long(1).hash(0xaa).short(2));
     let balance = WatchEvent::Balance { account: "a".into(), state: b"st".to_vec(), height: 2 };
     check(NodeReply::Event(balance), event(2).text("a").text("st").long(2));
-    let (from, to, kind, says) = ("a".into(), "b".into(), "k".into(), "s".into());
+    let from = "a".into();
+    let to = "b".into();
+    let kind = "k".into();
+    let says = "s".into();
     let message = WatchEvent::Message { from, to, time_ms: 3, kind, says };
     check(NodeReply::Event(message), event(4).text("a").text("b").long(3).text("k").text("s"));
 }
@@ -469,7 +472,8 @@ fn assets_and_movements() {
     let assets = NodeReply::Assets { assets: vec![7, 8], of: vec![Some("EUR".into()), None] };
     check(assets, variant(27).long(2).raw(&[7, 8]).long(2).byte(1).text("EUR").byte(0));
 
-    let (from, to) = (Some(When::Day(9)), Some(When::Height(8)));
+    let from = Some(When::Day(9));
+    let to = Some(When::Height(8));
     let movements = NodeRequest::Movements { account: Some("a".into()), from, to, after: Some((7, 6)) };
     check(
         movements,
@@ -493,7 +497,8 @@ fn assets_and_movements() {
 
 #[test]
 fn author_is_set_in_every_write() {
-    let (request, by) = (vec![1], String::new());
+    let request = vec![1];
+    let by = String::new();
     let writes = [
         NodeRequest::Write { request: request.clone(), by: by.clone(), timeout_ms: 1 },
         NodeRequest::WriteWithBalances { request: request.clone(), by: by.clone(), timeout_ms: 1 },
@@ -613,7 +618,9 @@ fn dry_runs_searches_and_refund_totals() {
         blank.long(1).byte(0).byte(0).byte(8).byte(0).short(0).short(0).short(1).long(1).text("a*"),
     );
     check(NodeRequest::SearchLines(Box::new(LineSearch { query, filter })), bytes.byte(0).byte(1));
-    let (id, memo, metadata) = ("h".to_owned(), "m".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
+    let id = "h".to_owned();
+    let memo = "m".to_owned();
+    let metadata = vec![("k".to_owned(), "v".to_owned())];
     let hold = RelatedHoldRow {
         height: 4,
         index: 5,
@@ -643,7 +650,8 @@ fn dry_runs_searches_and_refund_totals() {
 #[test]
 fn accounts_refunds_and_refusal_causes() {
     let variant = Golden::variant;
-    let (request, by) = (b"ab".to_vec(), "u".to_owned());
+    let request = b"ab".to_vec();
+    let by = "u".to_owned();
     check(
         NodeRequest::Account { account: "a".into(), local: true, timeout_ms: 7 },
         variant(45).text("a").byte(1).short(7),
@@ -659,7 +667,8 @@ fn accounts_refunds_and_refusal_causes() {
     );
     check(NodeRequest::Explain { positions: vec![(3, 4)] }, variant(48).long(1).long(3).short(4));
     let dry_run = NodeRequest::ExplainedDryRun { request: request.clone(), by, height_min: 7, is_remainder: true };
-    assert!(dry_run.has_author() && !dry_run.writes());
+    assert!(dry_run.has_author());
+    assert!(!dry_run.writes());
     check(dry_run, variant(49).text("ab").text("u").long(7).byte(1));
 
     let balance =
@@ -716,14 +725,17 @@ fn report_requests() {
         (StatementStart::Newest { rows: 5 }, statement(2).long(5)),
         (StatementStart::After(Some((4, 5))), statement(3).byte(1).long(4).short(5)),
     ] {
-        let (account, filter) = ("a".to_owned(), PostingFilter::Movements);
+        let account = "a".to_owned();
+        let filter = PostingFilter::Movements;
         check(report(ReportPart::Statement { account, filter, start, with_chart: true }), golden.byte(1));
     }
-    let (account, filter) = ("a".to_owned(), PostingFilter::All);
+    let account = "a".to_owned();
+    let filter = PostingFilter::All;
     let page = PostingsPage { account, filter, with_metadata: true, cursor, balance: -4, limit: 5 };
     check(report(ReportPart::Postings(page)), at_cursor(part(1).text("a").short(0).byte(1)).huge(-4).short(5));
     let [account, author, amount] = ["a", "u", "9"].map(|text| Some(text.to_owned()));
-    let (text, metadata) = ("t".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
+    let text = "t".to_owned();
+    let metadata = vec![("k".to_owned(), "v".to_owned())];
     let page = PaymentsPage {
         text,
         account,
@@ -894,7 +906,8 @@ fn survivor() {
 fn report_replies() {
     let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
     let rows = |number| Golden::variant(43).long(7).short(number);
-    let (asset, some) = (|| ("EUR".to_owned(), 2), |text: &str| Some(text.to_owned()));
+    let asset = || ("EUR".to_owned(), 2);
+    let some = |text: &str| Some(text.to_owned());
     let figures = StatementFigures {
         asset: Some(asset()),
         from: 1,
@@ -955,8 +968,12 @@ fn report_replies() {
 #[test]
 fn facts_and_complete_replies() {
     use crate::{ExecutedReply, FactsQuery, FactsReply};
-    let (variant, request, by) = (Golden::variant, || b"ab".to_vec(), || "u".to_owned());
-    let (accounts, holds, entries) = (vec!["a".into()], vec!["h".into()], vec!["e".into()]);
+    let variant = Golden::variant;
+    let request = || b"ab".to_vec();
+    let by = || "u".to_owned();
+    let accounts = vec!["a".into()];
+    let holds = vec!["h".into()];
+    let entries = vec!["e".into()];
     let query = Box::new(FactsQuery { accounts, holds, payments: vec![("p".into(), None)], entries });
     check(
         NodeRequest::Facts { query, height_min: 7 },
@@ -983,7 +1000,9 @@ fn facts_and_complete_replies() {
     );
     let written = Written { outcome: WriteOutcome::Committed, height: 3, index: 4, duplicate: false };
     let mut executed = ExecutedReply::partial(written, Vec::new());
-    (executed.entry, executed.detail, executed.warnings) = (request(), Some("d".into()), vec!["w".into()]);
+    executed.entry = request();
+    executed.detail = Some("d".into());
+    executed.warnings = vec!["w".into()];
     let start = variant(46).short(0).long(3).short(4).byte(0).long(0).text("ab").long(0);
     check(NodeReply::Executed(executed), start.short(0).byte(1).text("d").long(1).text("w").byte(1));
     check(NodeReply::ExecutedMany { results: Vec::new(), causes: vec![None] }, variant(47).long(0).long(1).byte(0));

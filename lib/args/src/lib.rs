@@ -17,7 +17,7 @@ const DASHES: [char; 3] = ['-', '–', '—'];
 
 /// Parses this process's arguments. Prints the help or a usage error, and exits, as [`Parser::parse`] does.
 pub fn parse<P: Parser>() -> P {
-    let words = Vec::from_iter(std::env::args_os());
+    let words: Vec<_> = std::env::args_os().collect();
     let matches = matches(P::command(), &words, |_, _| false);
     matches.and_then(|mut matches| P::from_arg_matches_mut(&mut matches)).unwrap_or_else(|error| error.exit())
 }
@@ -165,7 +165,7 @@ impl<'a> Scope<'a> {
     }
 
     fn error(&self, message: &str, tip: &str) -> Error {
-        let path = Vec::from_iter(self.parents.iter().chain([&self.command]).map(|command| command.get_name()));
+        let path: Vec<_> = self.parents.iter().chain([&self.command]).map(|command| command.get_name()).collect();
         let mut command = self.command.clone().bin_name(path.join(" "));
         command.error(ErrorKind::InvalidValue, format!("{message}\n\n  tip: {tip}"))
     }

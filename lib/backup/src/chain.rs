@@ -51,7 +51,8 @@ impl ChainTracker {
         match self.tip {
             None => {
                 let (state, _) = State::new(block)?;
-                let (members, first) = (state.members().clone(), state.members().clone());
+                let members = state.members().clone();
+                let first = state.members().clone();
                 self.origin = Some(Origin { cluster_id: block.hash(), difficulty: state.difficulty(), members, first });
             }
             Some(tip) if header.previous != tip.hash => {

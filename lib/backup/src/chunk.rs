@@ -20,7 +20,8 @@ fn name(first: u64, last: u64) -> String {
 /// Parses the heights in a chunk's file name.
 pub(crate) fn span(file: &str) -> Option<RangeInclusive<u64>> {
     let (first, last) = file.strip_suffix(SUFFIX)?.split_once('-')?;
-    let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+    let first = first.parse().ok()?;
+    let last = last.parse().ok()?;
     (first <= last && name(first, last) == file).then_some(first..=last)
 }
 
@@ -41,7 +42,8 @@ impl Encoder {
     pub fn push(&mut self, block: &[u8]) {
         let length = u32::try_from(block.len()).expect("blocks are bounded").to_be_bytes();
         self.gzip.write_all(&length).and_then(|()| self.gzip.write_all(block)).expect("writing to memory");
-        (self.blocks, self.bytes) = (self.blocks + 1, self.bytes + block.len());
+        self.blocks += 1;
+        self.bytes += block.len();
     }
 
     /// Returns the file's name and content. At least one block must have been pushed.

@@ -162,7 +162,9 @@ impl Partial {
     }
 
     fn clear(&self) -> Result<(), Error> {
-        self.leftovers()?.iter().try_for_each(|name| self.remove(name))?;
+        for name in &self.leftovers()? {
+            self.remove(name)?;
+        }
         self.remove_if_empty(PARTIAL);
         Ok(())
     }

@@ -54,7 +54,8 @@ pub fn surplus(dir: &Path, keep: NonZeroUsize) -> Result<Vec<Surplus>, Error> {
 /// # Errors
 /// `Io`, `Newer`.
 pub fn verify_kept(dir: &Path, keep: NonZeroUsize) -> Result<Vec<Error>, Error> {
-    let (mut intact, mut damage) = (1, Vec::new());
+    let mut intact = 1;
+    let mut damage = Vec::new();
     for member in members(dir)?.iter().rev().skip(1).filter(|member| !is_marked(dir, member)) {
         if intact == keep.get() {
             break;
@@ -130,7 +131,9 @@ pub fn prune(dir: &Path, surplus: &[Surplus], mut progress: impl FnMut(u64)) -> 
         for number in increment_numbers(&member.dir)?.into_iter().rev() {
             partial.discard(member.name.as_deref(), &increment_name(number))?;
         }
-        member.name.iter().for_each(|name| partial.remove_if_empty(name));
+        if let Some(name) = &member.name {
+            partial.remove_if_empty(name);
+        }
         deleted.push(member.dir.clone());
     }
     Ok(deleted)

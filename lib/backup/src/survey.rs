@@ -70,7 +70,8 @@ impl Survey {
     pub fn of(dir: &Path, each: impl FnMut(&Block)) -> Result<Self, Error> {
         let mut reader =
             Reader { survey: Self::default(), chain: ChainTracker::default(), log: LogTree::default(), each };
-        let (numbers, mut previous) = (increment_numbers(dir)?, 0);
+        let numbers = increment_numbers(dir)?;
+        let mut previous = 0;
         for &number in &numbers {
             let missing = (number > previous + 1).then(|| dir.join(increment_name(previous + 1)));
             let increment = dir.join(increment_name(number));
@@ -202,7 +203,8 @@ impl<F: FnMut(&Block)> Reader<F> {
         }
 
         let is_signed_to_the_end = reached.is_some() && size == Some(self.log.size());
-        let (keys, checkpoint) = (self.tolerate(keys)?, self.tolerate(checkpoint)?);
+        let keys = self.tolerate(keys)?;
+        let checkpoint = self.tolerate(checkpoint)?;
         let checked = self.check(dir, manifest, keys, checkpoint.map(|checkpoint| (checkpoint, reached)));
         if checked.is_err() {
             // Files that match their checksums contradict each other, so only signed blocks can be relied on.
@@ -281,13 +283,15 @@ impl<F: FnMut(&Block)> Reader<F> {
             self.survey.damage.push(error);
             Ok(())
         };
-        let (first, mut has_own_keys) = (self.chain.first_keys().and_then(Result::ok), false);
+        let first = self.chain.first_keys().and_then(Result::ok);
+        let mut has_own_keys = false;
         if let Some(keys) = keys {
             // The first voters endorse the later ones, so this authenticates the whole keys file.
             has_own_keys = manifest.is_none_or(|manifest| manifest.cluster == keys.cluster_id())
                 && first.as_ref().is_some_and(|first| first.nodes() == keys.voters_of(0));
             if has_own_keys {
-                (self.survey.cluster, self.survey.keys) = (keys.cluster_id(), Some((dir.join(KEYS), keys)));
+                self.survey.cluster = keys.cluster_id();
+                self.survey.keys = Some((dir.join(KEYS), keys));
             } else {
                 contradiction(KEYS, "its members are not the chain's".to_owned())?;
             }

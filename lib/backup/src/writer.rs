@@ -47,7 +47,9 @@ impl Writer {
         let Some(newest) = members.pop() else { return Ok(Self::new(partial, None, None, cluster, chunk_bytes)) };
         let earlier = Backup::find(&newest.dir)?;
         if let Some(other) = earlier.as_ref().map(|it| it.last().manifest.cluster).filter(|other| *other != cluster) {
-            let (dir, other, this) = (newest.dir.display(), origin(&other), origin(&cluster));
+            let dir = newest.dir.display();
+            let other = origin(&other);
+            let this = origin(&cluster);
             let message = format!("{dir} holds a backup of {other}, but this cluster is {this}");
             return Err(Error::Refused { code: "other_cluster", message });
         }
@@ -101,10 +103,12 @@ impl Writer {
     /// # Errors
     /// `Io`.
     pub fn resume(&mut self, height_max: Option<u64>, mut progress: impl FnMut(u64)) -> Result<(), Error> {
-        (self.chain, self.files, self.chunk) =
-            (ChainTracker::after(self.previous().map(Increment::tip)), Vec::new(), None);
+        self.chain = ChainTracker::after(self.previous().map(Increment::tip));
+        self.files = Vec::new();
+        self.chunk = None;
         for name in self.partial.leftovers()? {
-            let (path, next) = (self.partial.path().join(&name), self.chain.next_height());
+            let path = self.partial.path().join(&name);
+            let next = self.chain.next_height();
             let span = chunk::span(&name).filter(|span| *span.start() == next && Some(*span.end()) <= height_max);
             if let Some(span) = span
                 && let Some(content) = self.partial.read(&name)
@@ -210,14 +214,16 @@ fn prepare(dir: &Path) -> Result<(Partial, Vec<Member>), Error> {
     }
     create_dir(dir)?;
     let partial = Partial::lock(dir)?;
-    let (members, (ours, others)): (_, (Vec<_>, Vec<_>)) =
-        (set::members(dir)?, list(dir)?.into_iter().partition(|name| set::time_of(name).is_some()));
+    let members = set::members(dir)?;
+    let (ours, others): (Vec<_>, Vec<_>) = list(dir)?.into_iter().partition(|name| set::time_of(name).is_some());
     let is_foreign = |name: &&String| !name.starts_with('.') && ![PARTIAL, "lost+found"].contains(&name.as_str());
     if let Some(name) = others.iter().find(is_foreign).filter(|_| members.is_empty()) {
         return Err(refused(format!("is neither empty nor a backup: it contains {name:?}")));
     }
     // A run may have been killed just before a backup's first increment arrived, or after its last one was deleted.
-    ours.iter().for_each(|name| partial.remove_if_empty(name));
+    for name in &ours {
+        partial.remove_if_empty(name);
+    }
     Ok((partial, members))
 }
 

@@ -122,7 +122,9 @@ impl Channels {
     pub fn wake(&mut self, id: u16, now_ms: u64) {
         let first_initiation_ms = self.first_initiation_ms(id, now_ms);
         if let Some(peer) = self.peers.get_mut(&id) {
-            (peer.next_ms, peer.backoff_ms, peer.last_received_ms) = (first_initiation_ms, self.backoff_ms, 0);
+            peer.next_ms = first_initiation_ms;
+            peer.backoff_ms = self.backoff_ms;
+            peer.last_received_ms = 0;
         }
     }
 
@@ -139,7 +141,8 @@ impl Channels {
             if now_ms < peer.next_ms || !peer.needs_session(now_ms, self.backoff_ms) {
                 continue;
             }
-            (peer.next_ms, peer.backoff_ms) = (now_ms + peer.backoff_ms, (2 * peer.backoff_ms).min(BACKOFF_MS_MAX));
+            peer.next_ms = now_ms + peer.backoff_ms;
+            peer.backoff_ms = (2 * peer.backoff_ms).min(BACKOFF_MS_MAX);
             let session = self.random.next_u32();
             // Try each key in turn: one side may have missed a key rotation.
             let key = &self.own.keys[peer.initiations % self.own.keys.len()];

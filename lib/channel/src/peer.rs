@@ -43,8 +43,12 @@ pub(crate) struct Peer {
 
 impl Peer {
     pub fn new(key: [u8; 32], next_ms: u64, backoff_ms: u64, now_ms: u64) -> Self {
-        let (open, unconfirmed, initiated) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
-        let (responses, initiations, mismatches) = (0, 0, Vec::new());
+        let open = VecDeque::new();
+        let unconfirmed = VecDeque::new();
+        let initiated = VecDeque::new();
+        let responses = 0;
+        let initiations = 0;
+        let mismatches = Vec::new();
         Self {
             key,
             open,
@@ -93,7 +97,9 @@ impl Peer {
         self.has_suspect_initiations = false;
         self.initiations = 0;
         self.mismatches.clear();
-        (self.next_ms, self.backoff_ms, self.last_received_ms) = (now_ms + backoff_ms, backoff_ms, now_ms);
+        self.next_ms = now_ms + backoff_ms;
+        self.backoff_ms = backoff_ms;
+        self.last_received_ms = now_ms;
     }
 }
 

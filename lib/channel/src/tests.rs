@@ -42,7 +42,8 @@ fn connected() -> [Channels; 2] {
     let mut pair = pair();
     let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
     deliver(&mut pair, initiations, 0);
-    assert!(pair[0].is_open(2) && !pair[1].is_open(1), "the responder waits for the first data frame");
+    assert!(pair[0].is_open(2), "the responder waits for the first data frame");
+    assert!(!pair[1].is_open(1), "the responder waits for the first data frame");
     let hello = pair[0].seal(2, b"hello").unwrap();
     assert_eq!(pair[1].open(1, &hello, 0).unwrap().payload.unwrap(), b"hello");
     assert!(pair[1].is_open(1));
@@ -89,7 +90,8 @@ fn copies_of_one_memory_share_no_nonce_in_a_handshake_that_was_under_way() {
         assert_eq!(pair[1].open(1, &hello, 0).unwrap().payload.unwrap(), b"hello");
         [hello, pair[1].seal(1, b"hello").unwrap()]
     });
-    assert!(frames[0][0] != frames[1][0] && frames[0][1] != frames[1][1]);
+    assert!(frames[0][0] != frames[1][0]);
+    assert!(frames[0][1] != frames[1][1]);
 }
 
 #[test]
@@ -264,7 +266,8 @@ fn restarted_peer_reconnects_with_one_handshake() {
     for restarted in [0, 1] {
         let id = restarted as u16 + 1;
         pair[restarted] = channels(id, 9, &[id as u8], 70 + id as u8);
-        let (peer, now_ms) = (3 - id, 10_000 * u64::from(id));
+        let peer = 3 - id;
+        let now_ms = 10_000 * u64::from(id);
         pair[restarted].set_peers([(peer, key(peer as u8).1)], now_ms);
         pair[1 - restarted].wake(id, now_ms);
         let initiations: Vec<_> = [0, 1]
@@ -285,7 +288,8 @@ fn bad_network(loss: u32, delay_ms: u64, seed: u64) -> (usize, usize) {
     let mut pair = pair();
     let mut random = ChaCha20Rng::seed_from_u64(seed);
     let mut wire: Vec<(u64, usize, Vec<u8>)> = Vec::new();
-    let (mut sent, mut received) = (0_usize, std::collections::BTreeSet::new());
+    let mut sent = 0_usize;
+    let mut received = std::collections::BTreeSet::new();
     for now_ms in (0..120_000).step_by(10) {
         let mut new = Vec::new();
         for from in [0, 1] {

@@ -9,7 +9,9 @@ use raftbank_client::ledger::{Account, Asset, Operation, Request, RequestId};
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let bank = NodeClient::new("/run/raftbank/raftbankd.sock", Duration::from_secs(5));
-    let (from, to, amount) = (Account::parse("alice")?, Account::parse("bob")?, Asset::NONE.amount("30")?);
+    let from = Account::parse("alice")?;
+    let to = Account::parse("bob")?;
+    let amount = Asset::NONE.amount("30")?;
     let operation = Operation::Transfer { from, to, amount: amount.into(), memo: "rent".to_owned() };
     // The payer chooses the id and reuses it until the outcome is known: one id pays at most once.
     let payment = Request::new(RequestId::parse("rent-2026-12")?, operation)?;

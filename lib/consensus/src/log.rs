@@ -37,9 +37,15 @@ impl Log {
         terms.retain(|run| run.first != 0); // the genesis block is implied
         assert!(committed <= last_index, "commit index {committed} is beyond the last index {last_index}");
         assert!(
-            terms.windows(2).all(|pair| pair[0].first < pair[1].first && pair[0].term < pair[1].term)
-                && terms.first().map_or(last_index == 0, |run| run.first == 1 && run.term > 0)
-                && terms.last().is_none_or(|run| run.first <= last_index),
+            terms.windows(2).all(|pair| pair[0].first < pair[1].first && pair[0].term < pair[1].term),
+            "term runs {terms:?} do not describe records 1 to {last_index}"
+        );
+        assert!(
+            terms.first().map_or(last_index == 0, |run| run.first == 1 && run.term > 0),
+            "term runs {terms:?} do not describe records 1 to {last_index}"
+        );
+        assert!(
+            terms.last().is_none_or(|run| run.first <= last_index),
             "term runs {terms:?} do not describe records 1 to {last_index}"
         );
         let mut log = Self {
@@ -52,8 +58,12 @@ impl Log {
             cache_bytes_max,
         };
         assert!(
-            tail.iter().zip(committed + 1..).all(|(record, index)| record.index == index)
-                && tail.len() as u64 == last_index - committed,
+            tail.iter().zip(committed + 1..).all(|(record, index)| record.index == index),
+            "the tail must hold records {} to {last_index}",
+            committed + 1
+        );
+        assert!(
+            tail.len() as u64 == last_index - committed,
             "the tail must hold records {} to {last_index}",
             committed + 1
         );
@@ -136,10 +146,8 @@ impl Log {
     /// If it leaves a gap or its term decreases.
     pub fn push(&mut self, record: Record) {
         assert_eq!(record.index, self.last_index + 1, "the log must not have gaps");
-        assert!(
-            record.term >= self.last_term() && record.term > 0,
-            "terms in the log must be positive and must not decrease"
-        );
+        assert!(record.term >= self.last_term(), "terms in the log must be positive and must not decrease");
+        assert!(record.term > 0, "terms in the log must be positive and must not decrease");
         if record.term != self.last_term() {
             self.runs.push(TermRun { first: record.index, term: record.term });
         }
@@ -170,11 +178,8 @@ impl Log {
     /// # Panics
     /// If the index decreases or exceeds the log.
     pub fn commit_to(&mut self, index: Index) -> Vec<Record> {
-        assert!(
-            self.commit <= index && index <= self.last_index,
-            "cannot move the commit index from {} to {index}",
-            self.commit
-        );
+        assert!(self.commit <= index, "cannot move the commit index from {} to {index}", self.commit);
+        assert!(index <= self.last_index, "cannot move the commit index from {} to {index}", self.commit);
         let first = self.first_cached();
         let records = (self.commit + 1..=index).map(|at| self.cache[(at - first) as usize].clone()).collect();
         self.commit = index;

@@ -21,7 +21,8 @@ fn scripts_match_their_recorded_output() {
     for (protocol, own) in [(Protocol::Raft, "raft"), (Protocol::Paxos, "paxos")] {
         let both = scripts(&directory);
         let own = scripts(&directory.join(own));
-        assert!(!both.is_empty() && !own.is_empty());
+        assert!(!both.is_empty());
+        assert!(!own.is_empty());
         for script in both.iter().chain(&own) {
             let name = script.file_name().unwrap().to_string_lossy();
             println!("script {name} on {protocol:?}");

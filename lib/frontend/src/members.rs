@@ -210,7 +210,7 @@ pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
         rows.min_by_key(|row| row.via.as_ref().map(|via| (row.role == UNREACHABLE, via.age_ms.unwrap_or(u64::MAX))))
     };
     let listed = newest(nodes).into_iter().flat_map(|node| &node.status.members);
-    let mut members = Vec::from_iter(listed.filter_map(|member| best_row(&member.id)));
+    let mut members: Vec<_> = listed.filter_map(|member| best_row(&member.id)).collect();
     let newest_term = members.iter().filter(|member| member.is_leader()).filter_map(|member| member.term).max();
     let judged = newest_report(nodes).map_or(&[][..], |report| &report.members);
     for member in &mut members {
@@ -264,7 +264,7 @@ pub(crate) mod tests {
     }
 
     fn rows(nodes: &[NodeView]) -> Vec<String> {
-        Vec::from_iter(merge(nodes).iter().map(|row| format!("{} {:?} {}", row.role, row.term, row.source())))
+        merge(nodes).iter().map(|row| format!("{} {:?} {}", row.role, row.term, row.source())).collect()
     }
 
     #[test]
@@ -291,6 +291,6 @@ pub(crate) mod tests {
             rows(&[old.clone()]),
             ["follower Some(3) ", "leader None via n1", "unreachable None never heard by n1"]
         );
-        assert_eq!(Vec::from_iter(merge(&[old]).iter().map(|row| row.height)), [Some(5), Some(4), None]);
+        assert_eq!(merge(&[old]).iter().map(|row| row.height).collect::<Vec<_>>(), [Some(5), Some(4), None]);
     }
 }

@@ -90,13 +90,16 @@ impl RequestWithPayment {
                 refunded: asset.show(units_of(&summary.refunded, asset)),
             }
         };
-        let amounts = Vec::from_iter(summary.amounts.iter().map(figures));
-        let refunded_to =
-            Vec::from_iter(summary.refunded_to.iter().map(|RefundedTo { account, asset, units }| RefundedToBody {
+        let amounts: Vec<_> = summary.amounts.iter().map(figures).collect();
+        let refunded_to: Vec<_> = summary
+            .refunded_to
+            .iter()
+            .map(|RefundedTo { account, asset, units }| RefundedToBody {
                 account: account.to_string(),
                 asset: (!asset.is_none()).then(|| asset.to_string()),
                 amount: asset.show(*units),
-            }));
+            })
+            .collect();
         Self {
             request,
             payment: (!amounts.is_empty()).then(|| PaymentSummaryBody {
@@ -160,7 +163,7 @@ pub fn refund_sentence(summary: &Summary, show: impl Fn(Asset, Balance) -> Strin
         // A sum would count the money twice that an account has passed on, such as a fee.
         _ => {
             let named = refunded_to.iter().take(RECIPIENTS_NAMED_MAX);
-            let mut parts = Vec::from_iter(named.map(|to| format!("{} to {}", show(to.asset, to.units), to.account)));
+            let mut parts: Vec<_> = named.map(|to| format!("{} to {}", show(to.asset, to.units), to.account)).collect();
             let others = refunded_to.len() - parts.len();
             parts.extend((others > 0).then(|| format!("more to {}", counted(others, "other account"))));
             format!("Refunded {}.", listed(&parts))

@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn quorum_never_depends_on_the_successor_of_a_dead_voter() {
         for count in 3..=7 {
-            let down = Vec::from_iter(1..=(count - 1) / 2);
+            let down: Vec<_> = (1..=(count - 1) / 2).collect();
             let mut seats = cluster(count, &down);
             for expected in [Step::Remove, Step::Promote(9), Step::Done] {
                 assert_eq!(advance(&mut seats), expected, "{count} voters");

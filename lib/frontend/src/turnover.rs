@@ -15,7 +15,7 @@ pub async fn count_accounts(node: &NodeClient, report: &TurnoverReport, height: 
         Some(start) if prefix.starts_with(start) => Some(under_prefix.clone()),
         _ => pattern.starts_with(prefix).then(|| pattern.clone()),
     };
-    let mut patterns = Vec::from_iter(report.patterns.iter().filter_map(narrower));
+    let mut patterns: Vec<_> = report.patterns.iter().filter_map(narrower).collect();
     if report.patterns.is_empty() {
         patterns.push(under_prefix);
     } else if patterns.is_empty() {

@@ -54,11 +54,14 @@ impl View {
 
     /// A block's bytes, guarded only by the table's checksums.
     pub(crate) fn unchecked_block(&self, height: u64) -> Result<Vec<u8>, Error> {
-        let (mut bytes, mut index, mut count) = (Vec::new(), 0, 1);
+        let mut bytes = Vec::new();
+        let mut index = 0;
+        let mut count = 1;
         while index < count {
             let chunk = self.read_chunk(Position::new(height, index))?;
             chunk.append_to(&mut bytes).ok_or_else(|| self.corrupt(height, "is malformed"))?;
-            (index, count) = (index + CHUNK_ENTRIES, chunk.header.request_count);
+            index += CHUNK_ENTRIES;
+            count = chunk.header.request_count;
         }
         Ok(bytes)
     }

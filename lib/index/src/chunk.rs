@@ -43,8 +43,12 @@ struct Frame {
 
 /// The rows of a block's chunks, in order. An empty block has one too, for its header.
 pub fn encode(block: &Outline<'_>) -> impl Iterator<Item = Vec<u8>> {
-    let (prefix, body, entries) = (block.prefix, block.body, &block.entries[..]);
-    let (mut row, mut packed, mut start) = (Vec::new(), Vec::new(), 0);
+    let prefix = block.prefix;
+    let body = block.body;
+    let entries = &block.entries[..];
+    let mut row = Vec::new();
+    let mut packed = Vec::new();
+    let mut start = 0;
     entries.chunks(CHUNK_ENTRIES as usize).chain(entries.is_empty().then_some(entries)).map(move |mut rest| {
         row.clear();
         put_bytes(&mut row, prefix);
@@ -56,7 +60,8 @@ pub fn encode(block: &Outline<'_>) -> impl Iterator<Item = Vec<u8>> {
             varint::put(&mut row, count as u128);
             varint::put(&mut row, raw.len() as u128);
             put_bytes(&mut row, &packed[..length]);
-            (start, rest) = (start + raw.len(), &rest[count..]);
+            start += raw.len();
+            rest = &rest[count..];
         }
         row.clone()
     })
@@ -70,7 +75,9 @@ impl Chunk {
 
     /// Decompresses nothing yet.
     pub fn parse(first: Position, row: Slice) -> Option<Self> {
-        let (mut rest, mut frames, mut next) = (&row[..], Vec::with_capacity(8), first.0);
+        let mut rest = &row[..];
+        let mut frames = Vec::with_capacity(8);
+        let mut next = first.0;
         let prefix = take_bytes(&row, &mut rest)?;
         let header = Header::of_block(&row[prefix.clone()]).ok().filter(|header| header.height == first.height())?;
         while !rest.is_empty() {

@@ -30,13 +30,15 @@ pub fn take<'a>(row: &mut &'a [u8]) -> Option<Option<Digest<'a>>> {
 
 /// Returns `row` with a digest of `mentions`, its encoded tail, unless that would save little or hide a change of terms.
 pub fn add(row: &[u8], mentions: &[u8], first: Position) -> Option<Vec<u8>> {
-    let (mut all, mut has_terms) = (Vec::with_capacity(mentions.len() / 3), false);
+    let mut all = Vec::with_capacity(mentions.len() / 3);
+    let mut has_terms = false;
     // The day is not encoded.
     mention::read_all(mentions, first, Day::of(0), |mention, terms| {
         has_terms |= terms.is_some();
         all.push(mention);
     })?;
-    let (mut digest, mut previous) = (Vec::new(), first);
+    let mut digest = Vec::new();
+    let mut previous = first;
     varint::put(&mut digest, all.last()?.position.0.into());
     let class = |mention: &Mention| (mention.date.is_some(), mention.is_period_closed);
     for run in all.chunk_by(|one, next| class(one) == class(next)).flat_map(split_at_extremes).filter_map(sum) {
@@ -54,12 +56,16 @@ pub fn add(row: &[u8], mentions: &[u8], first: Position) -> Option<Vec<u8>> {
 
 /// Splits after the movements that lead to the lowest and to the highest balance.
 fn split_at_extremes(mentions: &[Mention]) -> [&[Mention]; 3] {
-    let (mut balance, mut low, mut high) = (0, (Balance::MAX, 0), (Balance::MIN, 0));
+    let mut balance = 0;
+    let mut low = (Balance::MAX, 0);
+    let mut high = (Balance::MIN, 0);
     for (count, mention) in (1..).zip(mentions).filter(|(_, mention)| mention.movements > 0) {
         balance += mention.change;
-        (low, high) = (low.min((balance, count)), high.max((balance, count)));
+        low = low.min((balance, count));
+        high = high.max((balance, count));
     }
-    let (first, second) = (low.1.min(high.1), low.1.max(high.1));
+    let first = low.1.min(high.1);
+    let second = low.1.max(high.1);
     [&mentions[..first], &mentions[first..second], &mentions[second..]]
 }
 

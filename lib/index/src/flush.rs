@@ -74,7 +74,9 @@ impl Background {
     }
 
     pub fn finish(mut self, on_progress: OnProgress<'_>) -> Result<(), Error> {
-        self.progress.iter().for_each(on_progress);
+        for progress in &self.progress {
+            on_progress(progress);
+        }
         let thread = self.thread.take().expect("only this and the drop take it");
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }

@@ -56,7 +56,7 @@ impl GroupFilter {
     /// The group for a new segment with this many hashes: the newest of `segments` if it has room, or else a new one
     /// with this id.
     pub fn with_room(dir: &Path, segments: &[Arc<Segment>], keys: usize, id: u64, salt: u64) -> Arc<Self> {
-        let members = Vec::from_iter(segments.iter().filter_map(|segment| segment.group.as_ref()));
+        let members: Vec<_> = segments.iter().filter_map(|segment| segment.group.as_ref()).collect();
         // Segments differ a little in size, so the last may overfill it by a quarter of itself.
         let has_room =
             |group: &&&Arc<Self>| group.keys() as usize + keys - keys / 4 <= group.bytes() * 8 / BITS_PER_KEY;
@@ -73,14 +73,16 @@ impl GroupFilter {
     pub fn open(dir: &Path, id: u64, salt: u64) -> Result<Self, Error> {
         let path = path_of(dir, id);
         let read = || {
-            let (mut file, mut crc) = (File::open(&path)?, crc32fast::Hasher::new());
+            let mut file = File::open(&path)?;
+            let mut crc = crc32fast::Hasher::new();
             let length = usize::try_from(file.metadata()?.len()).unwrap_or(0);
             let shard_bytes = length.saturating_sub(TRAILER_BYTES + CRC_BYTES) / SHARDS;
-            let mut shards = Vec::from_iter((0..SHARDS).map(|_| Filter::new(8, shard_bytes)));
+            let mut shards: Vec<_> = (0..SHARDS).map(|_| Filter::new(8, shard_bytes)).collect();
             if SHARDS * shards[0].as_bytes().len() + TRAILER_BYTES + CRC_BYTES != length {
                 return Ok(None);
             }
-            let (mut trailer, mut stored) = ([[0; 8]; 3], [0; CRC_BYTES]);
+            let mut trailer = [[0; 8]; 3];
+            let mut stored = [0; CRC_BYTES];
             for bytes in shards.iter_mut().map(Filter::as_bytes_mut).chain([trailer.as_flattened_mut()]) {
                 file.read_exact(bytes)?;
                 crc.update(bytes);
@@ -124,7 +126,9 @@ impl GroupFilter {
         for hashes in hashes.chunk_by(|one, next| shard_of(*one) == shard_of(*next)) {
             let number = shard_of(hashes[0]);
             let mut shard = self.shards()[number].clone();
-            hashes.iter().for_each(|hash| _ = shard.insert_hash(swapped(*hash)));
+            for hash in hashes {
+                _ = shard.insert_hash(swapped(*hash));
+            }
             std::mem::swap(&mut self.shards.write().unwrap_or_else(PoisonError::into_inner)[number], &mut shard);
         }
         self.keys.fetch_add(hashes.len() as u64, Ordering::Relaxed);
@@ -136,7 +140,8 @@ impl GroupFilter {
     }
 
     fn write(&self, path: &Path, meter: &mut dyn FnMut(u64)) -> io::Result<()> {
-        let (mut file, mut crc) = (File::create(path)?, crc32fast::Hasher::new());
+        let mut file = File::create(path)?;
+        let mut crc = crc32fast::Hasher::new();
         let trailer = [self.id, self.salt, self.keys()].map(u64::to_be_bytes);
         for bytes in self.shards().iter().map(Filter::as_bytes).chain([trailer.as_flattened()]) {
             file.write_all(bytes)?;

@@ -32,7 +32,8 @@ impl View {
 
     /// See [`raftbank_query::Source::hold_steps`].
     pub(crate) fn hold_steps(&self, id: &RequestId, before: Position, limit: usize) -> Result<Vec<Position>, Error> {
-        let (prefix, last) = (keys::named(keys::HOLD_STEP, id.as_str()), Position(before.0.saturating_sub(1)));
+        let prefix = keys::named(keys::HOLD_STEP, id.as_str());
+        let last = Position(before.0.saturating_sub(1));
         let end = keys::with(&prefix, last.0);
         let scan = Scan { keys: &prefix[..]..=&end[..], heights: 0..=last.height(), is_reverse: true };
         self.rows(&scan).take(limit).map(|row| Ok(Position(keys::suffix(&row?.0)))).collect()

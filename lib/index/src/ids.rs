@@ -40,10 +40,11 @@ impl View {
             return Err(Error::Behind(as_of));
         }
         let hashes: Vec<u64> = ids.iter().map(|id| self.hash(id)).collect();
-        let (mut found, asked) = (BTreeMap::new(), LazyCell::new(|| BTreeSet::from_iter(&ids)));
+        let mut found = BTreeMap::new();
+        let asked = LazyCell::new(|| BTreeSet::from_iter(&ids));
         for (group, members) in self.groups() {
             let passed = group.map_or_else(|| vec![true; ids.len()], |group| group.contains_each(&hashes));
-            let passed = Vec::from_iter((0..ids.len()).filter(|at| passed[*at]));
+            let passed: Vec<_> = (0..ids.len()).filter(|at| passed[*at]).collect();
             for segment in members.iter().take_while(|segment| segment.span.first <= as_of) {
                 let hits = segment.filter_each(passed.iter().map(|at| hashes[*at]));
                 for id in passed.iter().zip(hits).filter(|(_, is_hit)| *is_hit).map(|(at, _)| &ids[*at]) {
@@ -83,7 +84,9 @@ impl View {
         Entry { request, outcome }: &Entry,
         as_of: u64,
     ) -> Result<Archived, Error> {
-        let (height, index, is_hold_step) = (position.height(), position.index(), request.id != *id);
+        let height = position.height();
+        let index = position.index();
+        let is_hold_step = request.id != *id;
         let hold = if is_hold_step || matches!(request.operation, Operation::Pending { .. }) {
             self.last_row(&keys::named(keys::HOLD, id.as_str()), as_of, as_of)?
         } else {
@@ -152,7 +155,8 @@ impl View {
             return Ok((first..=last).contains(&found.0.height()).then_some(found));
         }
         let bucket = if Some(first) > self.archived() { keys::stripe_of(hash) } else { keys::bucket_of(hash) };
-        let (bucket, mut found) = (keys::bucket(bucket), None);
+        let bucket = keys::bucket(bucket);
+        let mut found = None;
         let end = keys::with(&bucket, u64::MAX);
         self.scan(&Scan { keys: &bucket[..]..=&end[..], heights: first..=last, is_reverse: false }, |(_, row)| {
             for position in
@@ -198,7 +202,8 @@ impl View {
             let (total, seed) = keys::refund_in(row).ok_or_else(|| Error::malformed("refund"))?;
             Ok::<_, Error>(replay.refund_leaf(id, &total, seed))
         };
-        let (mut payment, mut newest) = (None, Vec::new());
+        let mut payment = None;
+        let mut newest = Vec::new();
         self.each_version(keys::REFUNDED, as_of, |id, _, row| {
             if let Some(previous) = payment.replace(id.clone()).filter(|previous| *previous != id) {
                 leaves.push(leaf(&previous, &newest)?);

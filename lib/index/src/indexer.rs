@@ -66,7 +66,9 @@ impl Indexer {
                 Ok::<_, Error>(())
             })?;
             replay.evict();
-            (indexer.replay, indexer.work, indexer.snapshot_work) = (Some(replay), work, snapshot_work);
+            indexer.replay = Some(replay);
+            indexer.work = work;
+            indexer.snapshot_work = snapshot_work;
         }
         Ok(indexer)
     }
@@ -154,7 +156,8 @@ impl Indexer {
         note: Option<Vec<u8>>,
         on_progress: OnProgress<'_>,
     ) -> Result<(), Error> {
-        let (height, replay) = (view.blocks, self.replay.as_mut().expect("block 0 has created it"));
+        let height = view.blocks;
+        let replay = self.replay.as_mut().expect("block 0 has created it");
         self.rows.prepare(&changes, replay);
         let nodes = match height {
             // `Replay::new` has applied it, and the tree over one block has no stored node.
@@ -173,8 +176,12 @@ impl Indexer {
             self.rows.write(&mut memtable, block, &changes, replay);
             blocks::write_nodes(&mut memtable, &nodes);
             let note = note.map(|note| (keys::with(&[keys::NOTE], height), note));
-            chunks.into_iter().chain(metadata).chain(note).for_each(|(key, value)| memtable.insert(key, value));
-            bare.iter().for_each(|key| self.rows.stripes.push(&mut memtable, key));
+            for (key, value) in chunks.into_iter().chain(metadata).chain(note) {
+                memtable.insert(key, value);
+            }
+            for key in &bare {
+                self.rows.stripes.push(&mut memtable, key);
+            }
         }
         // The block may end or refund what it has placed or paid itself.
         view.blocks += 1;
@@ -216,7 +223,9 @@ impl Indexer {
         } else {
             flush::write(&self.index, span, &view.memtable, on_progress)?;
         }
-        (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
+        self.rows = OpenRows::new(view.salt);
+        self.requests = 0;
+        self.bytes = 0;
         self.tags.after_flush();
         replay.evict();
         // A snapshot writes the whole ledger, so it waits until replaying would cost as much.

@@ -32,7 +32,7 @@ pub(crate) fn segment_dirs(dir: &Path) -> Result<Vec<(RangeInclusive<u64>, PathB
         let (first, last) = path.file_name()?.to_str()?.split_once('-')?;
         Some(first.parse::<u64>().ok()?..=last.parse().ok()?)
     };
-    let mut found = Vec::from_iter(list(dir)?.into_iter().filter_map(|path| Some((blocks_of(&path)?, path))));
+    let mut found: Vec<_> = list(dir)?.into_iter().filter_map(|path| Some((blocks_of(&path)?, path))).collect();
     found.sort_by_key(|(blocks, _)| (*blocks.start(), Reverse(*blocks.end())));
     Ok(found)
 }

@@ -154,11 +154,13 @@ mod tests {
     #[test]
     fn keys_keep_their_bytes_and_their_order() {
         let ends: [&[u8]; 4] = [&[], &[0], &[0, 0, 1], &[1]];
-        let keys =
-            Vec::from_iter([0, 1, 30, 31, 32, 33].iter().flat_map(|n| ends.map(|end| [&vec![0; *n], end].concat())));
+        let keys: Vec<_> =
+            [0, 1, 30, 31, 32, 33].iter().flat_map(|n| ends.map(|end| [&vec![0; *n], end].concat())).collect();
         for one in &keys {
             assert_eq!(*Key::new(one).bytes(), one[..]);
-            keys.iter().for_each(|other| assert_eq!(Key::new(one).cmp(&Key::new(other)), one.cmp(other)));
+            for other in &keys {
+                assert_eq!(Key::new(one).cmp(&Key::new(other)), one.cmp(other));
+            }
         }
     }
 
@@ -186,7 +188,9 @@ mod tests {
     fn flipped_bit_in_an_open_row_is_corruption() {
         let mut memtable = Memtable::default();
         let handle = memtable.open(b"key".into(), vec![1, 2]);
-        (0..4).for_each(|byte| memtable.append(handle, &[byte; 15]));
+        for byte in 0..4 {
+            memtable.append(handle, &[byte; 15]);
+        }
         assert_detected(&mut memtable, |memtable| &mut memtable.open[0].start[20]);
         assert_detected(&mut memtable, |memtable| &mut memtable.open[0].tail[3]);
     }

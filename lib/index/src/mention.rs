@@ -35,7 +35,9 @@ pub fn of_lines(lines: &[BookedLine], blank: Mention, mut each: impl FnMut(u32, 
             None => named.push((slot, with_line(&blank, change))),
         });
     }
-    named.iter().for_each(|(slot, mention)| each(*slot, mention));
+    for (slot, mention) in &named {
+        each(*slot, mention);
+    }
 }
 
 /// Calls `each` with the one or two slots of a line, and their changes.
@@ -83,7 +85,8 @@ pub fn read_all(
     let mut last_date = day;
     while !input.is_empty() {
         position.0 = position.0.checked_add(varint::take(&mut input)?)?;
-        let (change, flags) = (varint::take_signed(&mut input)?, varint::take::<u32>(&mut input)?);
+        let change = varint::take_signed(&mut input)?;
+        let flags = varint::take::<u32>(&mut input)?;
         let mut date = None;
         if flags & HAS_DATE != 0 {
             let number = varint::take(&mut input)?;
@@ -93,7 +96,8 @@ pub fn read_all(
             date = Some(last_date);
         }
         let terms = if flags & HAS_TERMS == 0 { None } else { take_state(&mut input)? };
-        let (lines, is_period_closed) = (flags >> FLAG_BITS, flags & IS_PERIOD_CLOSED != 0);
+        let lines = flags >> FLAG_BITS;
+        let is_period_closed = flags & IS_PERIOD_CLOSED != 0;
         let (money_in, movements): (Balance, u32) = match lines {
             0 | 1 => (change.max(0), u32::from(change != 0)),
             _ => (varint::take_signed(&mut input)?, varint::take(&mut input)?),

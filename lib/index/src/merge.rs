@@ -25,10 +25,12 @@ pub fn due(view: &View, limits: Limits) -> Option<&[Arc<Segment>]> {
 pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Result<bool, Error> {
     let view = index.view();
     let Some(inputs) = due(&view, limits).map(<[_]>::to_vec) else { return Ok(false) };
-    let (tables, others) = (Arc::clone(&view.tables), Arc::clone(&view.segments));
+    let tables = Arc::clone(&view.tables);
+    let others = Arc::clone(&view.segments);
     // It would keep the memtable alive.
     drop(view);
-    let (oldest, last) = (inputs[0].span, inputs[inputs.len() - 1].span.last);
+    let oldest = inputs[0].span;
+    let last = inputs[inputs.len() - 1].span.last;
     let span = SegmentInfo {
         last,
         level: oldest.level + 1,
@@ -53,7 +55,9 @@ pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Resul
     let mut current = index.lock();
     let mut segments = current.view.segments.to_vec();
     let at = segments.partition_point(|segment| segment.span.first < span.first);
-    segments.splice(at..at + inputs.len(), [merged]).for_each(|input| input.retire());
+    for input in segments.splice(at..at + inputs.len(), [merged]) {
+        input.retire();
+    }
     current.view.segments = segments.into();
     Ok(true)
 }

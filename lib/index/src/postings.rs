@@ -34,7 +34,8 @@ pub struct Writer {
 
 impl Writer {
     pub fn new(state: Option<AccountState>) -> Self {
-        let (balance, terms) = (state.map_or(0, |state| state.balance), state.map(Box::new));
+        let balance = state.map_or(0, |state| state.balance);
+        let terms = state.map(Box::new);
         Self { balance, terms, row: None, first: Position(0), last: Position(0), lines: 0 }
     }
 
@@ -87,7 +88,8 @@ impl Writer {
         varint::put(&mut head, self.lines.into());
         varint::put(&mut head, next.day.number().into());
         let row = memtable.open(keys::with(&keys::named(keys::POSTINGS, account.as_str()), position.0), head);
-        (self.row, self.last) = (Some((row, next.day)), position);
+        self.row = Some((row, next.day));
+        self.last = position;
         row
     }
 }
@@ -105,9 +107,11 @@ pub struct Parsed<'a> {
 }
 
 pub fn parse(position: Position, mut row: &[u8]) -> Option<Parsed<'_>> {
-    let (digest, opening) = (digest::take(&mut row)?, mention::take_state(&mut row)?);
+    let digest = digest::take(&mut row)?;
+    let opening = mention::take_state(&mut row)?;
     let first = Position(position.0.checked_sub(varint::take(&mut row)?)?);
-    let (lines, day) = (varint::take(&mut row)?, Day::of_number(varint::take(&mut row)?)?);
+    let lines = varint::take(&mut row)?;
+    let day = Day::of_number(varint::take(&mut row)?)?;
     Some(Parsed { digest, opening, first, lines, day, mentions: row })
 }
 
@@ -138,7 +142,8 @@ fn decode(
         let position = Position(keys::suffix(key));
         let Parsed { digest, opening, first, mut lines, day, mentions } = parse(position, row)?;
         let mentions = digest.filter(|digest| may_sum && digest.last <= through).map_or(mentions, |digest| digest.runs);
-        let (mut balance, mut last_terms) = (opening.map_or(0, |state| state.balance), opening);
+        let mut balance = opening.map_or(0, |state| state.balance);
+        let mut last_terms = opening;
         mention::read_all(mentions, position, day, |mention, terms| {
             if mention.position <= through {
                 balance = balance.wrapping_add(mention.change);
@@ -179,12 +184,15 @@ impl View {
         let prefix = keys::named(keys::POSTINGS, account.as_str());
         // The row that holds `from` starts at or before it.
         let start = if is_reverse || from.0 == 0 { None } else { self.last_row(&prefix, from.0, from.height())? };
-        let (start, end) = (start.as_ref().map_or(&prefix[..], |(key, _)| key), keys::with(&prefix, to.0));
+        let start = start.as_ref().map_or(&prefix[..], |(key, _)| key);
+        let end = keys::with(&prefix, to.0);
         let mut rows = self.rows(&Scan { keys: start..=&end[..], heights: from.height()..=to.height(), is_reverse });
-        let (mut expected, mut is_done) = (None, false);
+        let mut expected = None;
+        let mut is_done = false;
         Ok(Box::new(move |batch| {
             let Some(row) = (if is_done { None } else { rows.next().transpose()? }) else { return Ok(false) };
-            let (position, length) = (Position(keys::suffix(&row.0)), batch.len());
+            let position = Position(keys::suffix(&row.0));
+            let length = batch.len();
             let DecodedRow { opening, closing, .. } =
                 decode(&row, to, reading == Reading::Summed && position >= from, |mention| {
                     if mention.position >= from {
@@ -238,7 +246,8 @@ impl View {
 
     /// The lines of the account's history up to and including a position. Reads one row for each flush.
     pub(crate) fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {
-        let (mut lines, mut through) = (0, Some(position));
+        let mut lines = 0;
+        let mut through = Some(position);
         while let Some(end) = through
             && let Some(row) = self.decoded_through(account, end)?
         {
@@ -252,10 +261,12 @@ impl View {
     pub(crate) fn names_after(&self, after: Option<&Account>, limit: usize) -> Result<Vec<Account>, Error> {
         // A name ends with a zero byte, so this key follows all of its rows.
         let past = |name: &[u8]| [&[keys::POSTINGS], name, &[1]].concat();
-        let (first, end) = (past(after.map_or("", Account::as_str).as_bytes()), [keys::POSTINGS, 0xff]);
+        let first = past(after.map_or("", Account::as_str).as_bytes());
+        let end = [keys::POSTINGS, 0xff];
         let mut names = BTreeSet::<Vec<u8>>::new();
         for part in self.parts(&Scan { keys: &first[..]..=&end[..], heights: 0..=self.height(), is_reverse: false }) {
-            let (mut rows, mut previous) = (self.rows_of(part, &first, &end, false), Vec::new());
+            let mut rows = self.rows_of(part, &first, &end, false);
+            let mut previous = Vec::new();
             while let Some((key, _)) = rows.next().transpose()? {
                 let name = key.get(1..key.len().saturating_sub(9)).unwrap_or_default();
                 if name == previous {

@@ -39,7 +39,8 @@ pub type OnProgress<'a> = &'a mut dyn FnMut(Progress);
 
 /// Returns a function that adds up bytes, and reports [`Progress::Writing`] at first and after every [`REPORT_BYTES`].
 pub(crate) fn meter(what: &'static str, on_progress: OnProgress<'_>) -> impl FnMut(u64) {
-    let (mut bytes, mut due) = (0, 0);
+    let mut bytes = 0;
+    let mut due = 0;
     move |more| {
         bytes += more;
         if bytes >= due {

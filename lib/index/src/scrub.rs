@@ -16,7 +16,8 @@ impl Index {
         on_advance: &mut dyn FnMut(u64),
         pace: &mut dyn FnMut(u64) -> bool,
     ) -> Result<Option<u64>, Error> {
-        let (mut next, mut removed) = (from, 0);
+        let mut next = from;
+        let mut removed = 0;
         // One segment at a time, so that a slow scrub does not keep merged ones on the disk.
         let segment_at = |height| self.view().segments.iter().find(|segment| segment.span.last >= height).cloned();
         while let Some(segment) = segment_at(next) {

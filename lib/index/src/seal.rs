@@ -52,7 +52,8 @@ impl Seal {
 
     /// The contents of the file.
     pub fn text(&self) -> String {
-        let mut text = format!("{FIRST_LINE}\n{}\n", Vec::from_iter(self.fields.iter().map(u64::to_string)).join(" "));
+        let mut text =
+            format!("{FIRST_LINE}\n{}\n", self.fields.iter().map(u64::to_string).collect::<Vec<_>>().join(" "));
         for (name, length, crc) in &self.files {
             let _ = writeln!(text, "{length} {crc:08x} {name}");
         }
@@ -200,7 +201,8 @@ pub(crate) fn ends_with_checksum(path: &Path, pace: &mut dyn FnMut(u64) -> bool)
 /// # Errors
 /// Those of reading.
 pub fn checksum(mut file: impl Read, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<Option<u32>> {
-    let (mut hasher, mut buffer) = (crc32fast::Hasher::new(), vec![0; BUFFER_BYTES]);
+    let mut hasher = crc32fast::Hasher::new();
+    let mut buffer = vec![0; BUFFER_BYTES];
     loop {
         match file.read(&mut buffer) {
             Ok(0) => return Ok(Some(hasher.finalize())),

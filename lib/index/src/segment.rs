@@ -153,7 +153,9 @@ impl Tables {
         let group = others.map(|others| GroupFilter::with_room(&self.dir, others, hashes.len(), first, salt));
         let bits_per_key = if group.is_some() { group_filter::BITS_PER_KEY } else { FILTER_BITS_PER_KEY };
         let mut filter = Filter::new(bits_per_key, hashes.len());
-        hashes.iter().for_each(|hash| _ = filter.insert_hash(*hash));
+        for hash in &hashes {
+            _ = filter.insert_hash(*hash);
+        }
         fs::write(dir.join(FILTER), filter.as_bytes()).map_err(Error::io("writing the filter of", dir))?;
         let mut fields = vec![VERSION, self.owner, first, last, level, requests, salt, table_ends(dir)?];
         if let Some(group) = &group {

@@ -53,8 +53,8 @@ impl Snapshot {
         let path = dir.join(format!("{PREFIX}{:012}-{work}", tip.height));
         // Written in place: a torn file fails its checksum like a corrupt one, and the previous snapshot is still there.
         let mut write = || {
-            let (mut file, mut crc) =
-                (BufWriter::with_capacity(1 << 18, File::create(&path)?), crc32fast::Hasher::new());
+            let mut file = BufWriter::with_capacity(1 << 18, File::create(&path)?);
+            let mut crc = crc32fast::Hasher::new();
             let mut put = |bytes: &[u8]| {
                 meter(bytes.len() as u64);
                 crc.update(bytes);
@@ -68,7 +68,8 @@ impl Snapshot {
         };
         // A torn file would take up space, and count as one of the newest.
         write().inspect_err(|_| _ = fs::remove_file(&path)).map_err(Error::io("writing", &path))?;
-        let (all, mut kept) = (Self::list(dir)?, 0);
+        let all = Self::list(dir)?;
+        let mut kept = 0;
         for old in &all[..all.len().saturating_sub(NEWEST_KEPT)] {
             // The scrub may have removed it.
             let bytes = fs::metadata(&old.path).map_or(u64::MAX, |file| file.len());
@@ -147,7 +148,8 @@ impl View {
                 (replay, work_of(&genesis.header, &delta.changes))
             }
         };
-        let (first, mut work) = (replay.state().tip().height + 1, snapshot_work);
+        let first = replay.state().tip().height + 1;
+        let mut work = snapshot_work;
         let mut evicted_work = work;
         for next in first..=height {
             progress(next - first, height + 1 - first)?;
@@ -183,7 +185,8 @@ impl View {
 
     /// Builds the state tree, and compares its root with the block's.
     pub(crate) fn finish(&self, replay: Replay, on_progress: OnProgress<'_>) -> Result<State, Error> {
-        let (evicted, height) = (self.evicted_leaves(&replay, on_progress)?, replay.state().tip().height);
+        let evicted = self.evicted_leaves(&replay, on_progress)?;
+        let height = replay.state().tip().height;
         on_progress(Progress::Hashing { leaves: replay.leaves() + evicted.len() as u64 });
         replay.finish_with(evicted).map_err(broken(height))
     }

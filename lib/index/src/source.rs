@@ -182,7 +182,8 @@ impl Source for View {
     }
 
     fn has_metadata(&self) -> Result<bool, QueryError> {
-        let (first, last) = ([keys::METADATA], [keys::METADATA, 0xff]);
+        let first = [keys::METADATA];
+        let last = [keys::METADATA, 0xff];
         let scan = Scan { keys: &first[..]..=&last[..], heights: 0..=self.height(), is_reverse: false };
         Ok(self.rows(&scan).next().transpose()?.is_some())
     }

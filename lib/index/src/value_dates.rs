@@ -35,7 +35,8 @@ struct OpenList {
 impl Writer {
     /// Lists a request under its value date: for an account, or without one among all requests.
     pub fn push(&mut self, memtable: &mut Memtable, account: Option<&Account>, date: Day, next: &Mention) {
-        let (position, is_ahead) = (next.position, date > next.day);
+        let position = next.position;
+        let is_ahead = date > next.day;
         let mut open = |prefix: &[u8]| {
             let row = memtable.open(keys::with(prefix, position.0), vec![digest::NONE]);
             OpenList { row, last: position, is_ahead, is_full: false }
@@ -53,7 +54,8 @@ impl Writer {
         // The key has the date.
         mention::put(bytes, list.last, &Mention { date: None, ..*next }, None);
         memtable.append(list.row, bytes);
-        (list.last, list.is_full) = (position, memtable.length(list.row) >= ROW_BYTES);
+        list.last = position;
+        list.is_full = memtable.length(list.row) >= ROW_BYTES;
         if let Some(account) = account {
             let row = self.corrections.entry(keys::named(keys::CORRECTIONS, account.as_str()));
             let row = *row.or_insert_with_key(|prefix| memtable.open(keys::with(prefix, position.0), Vec::new()));
@@ -91,9 +93,12 @@ pub fn corrections(mut row: &[u8], mut each: impl FnMut(u64, u32, Balance)) -> R
 
 /// Adds up a row of corrections by day. A view sees all blocks of a segment, so their heights no longer matter.
 pub fn fold_corrections(row: &[u8]) -> Result<Vec<u8>, Error> {
-    let (mut days, mut folded) = (BTreeMap::<u32, Balance>::new(), Vec::new());
+    let mut days = BTreeMap::<u32, Balance>::new();
+    let mut folded = Vec::new();
     corrections(row, |_, day, change| *days.entry(day).or_default() += change)?;
-    days.into_iter().for_each(|(day, change)| put_correction(&mut folded, 0, day, change));
+    for (day, change) in days {
+        put_correction(&mut folded, 0, day, change);
+    }
     Ok(folded)
 }
 

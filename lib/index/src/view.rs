@@ -82,7 +82,7 @@ impl View {
 
     /// The filters of the groups, each once.
     pub(crate) fn group_filters(&self) -> Vec<Arc<GroupFilter>> {
-        let mut all = Vec::from_iter(self.segments.iter().filter_map(|segment| segment.group.clone()));
+        let mut all: Vec<_> = self.segments.iter().filter_map(|segment| segment.group.clone()).collect();
         all.sort_by_key(|group| group.id);
         all.dedup_by_key(|group| group.id);
         all
@@ -126,7 +126,7 @@ impl View {
                 && segment.span.last >= *scan.heights.start()
                 && hash.is_none_or(|hash| segment.may_contain(hash))
         };
-        let mut parts = Vec::from_iter(self.segments.iter().filter(is_wanted).map(|segment| Part::Segment(segment)));
+        let mut parts: Vec<_> = self.segments.iter().filter(is_wanted).map(|segment| Part::Segment(segment)).collect();
         if let Some((last, memtable)) = &self.flushing
             && scan.heights.start() <= last
             && Some(*scan.heights.end()) > self.archived()
@@ -158,9 +158,11 @@ impl View {
         is_reverse: bool,
     ) -> impl Iterator<Item = Result<Row, Error>> {
         // Most scans want a single row, so the batches start small.
-        let (mut resume, mut count) = (None::<Slice>, 1);
+        let mut resume = None::<Slice>;
+        let mut count = 1;
         let next_batch = move || {
-            let (from, to) = (Bound::Included(&first[..]), Bound::Included(&last[..]));
+            let from = Bound::Included(&first[..]);
+            let to = Bound::Included(&last[..]);
             let bound = resume.as_deref().map(Bound::Excluded);
             let rows: Vec<Result<Row, Error>> = if is_reverse {
                 read(memtable).range(from, bound.unwrap_or(to)).rev().take(count).collect()
@@ -182,7 +184,9 @@ impl View {
 
     /// The rows of a scan, part by part.
     pub(crate) fn rows<'a>(&'a self, scan: &Scan<'_>) -> impl Iterator<Item = Result<Row, Error>> + use<'a> {
-        let (first, last, is_reverse) = (Slice::new(scan.keys.start()), Slice::new(scan.keys.end()), scan.is_reverse);
+        let first = Slice::new(scan.keys.start());
+        let last = Slice::new(scan.keys.end());
+        let is_reverse = scan.is_reverse;
         self.parts(scan).into_iter().flat_map(move |part| self.rows_of(part, &first, &last, is_reverse))
     }
 
@@ -211,7 +215,7 @@ impl View {
         heights: RangeInclusive<u64>,
         mut each: impl FnMut(usize, &Row) -> Result<(), E>,
     ) -> Result<(), E> {
-        let prefixes = Vec::from_iter(accounts.iter().map(|account| keys::named(kind, account.as_str())));
+        let prefixes: Vec<_> = accounts.iter().map(|account| keys::named(kind, account.as_str())).collect();
         let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
         let end = [&last[..], &[0xff; 16]].concat();
         for part in self.parts(&Scan { keys: &first[..]..=&end[..], heights, is_reverse: false }) {

@@ -74,7 +74,8 @@ impl Worker {
     /// `Io`.
     pub fn start(mut indexer: Indexer) -> Result<Self, Error> {
         indexer.merges = false;
-        let (index, limits) = (indexer.index.clone(), indexer.limits);
+        let index = indexer.index.clone();
+        let limits = indexer.limits;
         let wake_bytes = usize::try_from(limits.flush_requests).map_or(WAKE_BYTES, |limit| limit.min(WAKE_BYTES));
         let mut worker = Self { index: index.clone(), threads: Vec::new(), wake_bytes };
         worker.spawn("indexer", move || index_blocks(indexer))?;
@@ -155,7 +156,9 @@ impl Drop for Worker {
         self.index.lock().is_closing = true;
         self.index.0.changed.notify_all();
         // They catch their own panics.
-        self.threads.drain(..).for_each(|thread| _ = thread.join());
+        for thread in self.threads.drain(..) {
+            _ = thread.join();
+        }
     }
 }
 

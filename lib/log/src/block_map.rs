@@ -77,9 +77,11 @@ mod tests {
 
     #[test]
     fn maps_heights_across_no_ops_and_matches_the_ledger_log_tree() {
-        let (mut map, mut tree) = (BlockMap::default(), LogTree::default());
+        let mut map = BlockMap::default();
+        let mut tree = LogTree::default();
         let mut index = 0;
-        let (mut indexes, mut leaves) = (Vec::new(), Vec::new());
+        let mut indexes = Vec::new();
+        let mut leaves = Vec::new();
         assert_eq!((map.index_of(0), map.node(0, 0)), (None, None));
         for height in 0..100_u64 {
             // One or several no-ops precede some blocks.

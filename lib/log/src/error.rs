@@ -144,7 +144,9 @@ mod tests {
             found: "n2".to_owned(),
         };
         let text = mismatch.to_string();
-        assert!(text.contains("n1") && text.contains("n2") && text.contains("/some/dir"));
+        assert!(text.contains("n1"));
+        assert!(text.contains("n2"));
+        assert!(text.contains("/some/dir"));
         assert_eq!(mismatch.exit_code(), 2);
         for (error, exit_code) in [
             (StoreError::InUse { dir: dir.clone() }, 1),

@@ -90,7 +90,8 @@ impl MemoryDisk {
     pub fn create(meta: &Meta, genesis: &Block) -> Result<MemoryDisk, StoreError> {
         meta.check_genesis(&name(), genesis)?;
         let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
-        let (hard, incarnations) = (HardState::default(), Incarnations::default());
+        let hard = HardState::default();
+        let incarnations = Incarnations::default();
         let image = MemoryImage { meta: meta.clone(), hard, incarnations, records: vec![record] };
         let watermark = Watermark { hard, incarnations: 0, last_index: 0, committed: 0 };
         Ok(Self::with(image, watermark))
@@ -296,7 +297,9 @@ impl Inner {
         let applied = self.watermark.committed;
         let (block_map, state) = self.replayed(applied).and_then(Replayer::finish).map_err(replay_failed)?;
         self.summary = LogSummary { applied, block_map, ..LogSummary::default() };
-        records.iter().for_each(|record| self.summary.push(record.index, record.term));
+        for record in records {
+            self.summary.push(record.index, record.term);
+        }
         Ok(Opened {
             meta: meta.clone(),
             durable: Durable {
@@ -316,12 +319,15 @@ impl Inner {
 
     fn replayed(&self, applied: Index) -> Result<Replayer, Violation> {
         let mut replayed = Replayer::new(self.current.meta.cluster_id);
-        self.current.records[..=applied as usize].iter().try_for_each(|record| replayed.push(record))?;
+        for record in &self.current.records[..=applied as usize] {
+            replayed.push(record)?;
+        }
         Ok(replayed)
     }
 
     fn check_watermark(&self) -> Result<(), StoreError> {
-        let ((hard, last_index), watermark) = (self.current.raft_state(), self.watermark);
+        let (hard, last_index) = self.current.raft_state();
+        let watermark = self.watermark;
         if last_index < watermark.committed
             || rules::hard_state_lost(hard, watermark.hard)
             || rules::incarnations_lost(self.current.incarnations.version, watermark.incarnations)
@@ -360,7 +366,9 @@ impl Inner {
         if self.current.incarnations.merge(batch) {
             self.unsynced.push(Step::Incarnations(self.current.incarnations.clone()));
         }
-        batch.state.iter().try_for_each(|write| self.summary.apply(write))?;
+        for write in &batch.state {
+            self.summary.apply(write)?;
+        }
         Ok(())
     }
 

@@ -103,7 +103,8 @@ impl LogSummary {
 
     /// Marks a record as applied. It must be the next one, and match the log.
     pub fn apply(&mut self, write: &StateWrite) -> Result<(), StoreError> {
-        let (term, height) = (self.term_at(write.index), self.block_map.blocks());
+        let term = self.term_at(write.index);
+        let height = self.block_map.blocks();
         let block_fits = match (&write.height, &write.delta) {
             (None, None) => true,
             (Some(found), Some(delta)) => *found == height && delta.tip.height == height,
@@ -140,7 +141,9 @@ mod tests {
 
     fn summary(terms: &[Term]) -> LogSummary {
         let mut summary = LogSummary::default();
-        (0..).zip(terms).for_each(|(index, term)| summary.push(index, *term));
+        for (index, term) in (0..).zip(terms) {
+            summary.push(index, *term);
+        }
         summary
     }
 

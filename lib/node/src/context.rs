@@ -292,7 +292,7 @@ impl Context {
             let is_again = |peer: &NodeId| last > 0 && self.records_sent.get(peer).is_some_and(|sent| last <= *sent);
             let again = is_again(&to);
             let is_same = |(peer, next): &(NodeId, Message)| last > 0 && is_again(peer) == again && *next == message;
-            let also = Vec::from_iter(std::iter::from_fn(|| messages.next_if(is_same)).map(|(peer, _)| peer));
+            let also: Vec<_> = std::iter::from_fn(|| messages.next_if(is_same)).map(|(peer, _)| peer).collect();
             if last > 0 && !again {
                 self.records_sent.extend([&to].into_iter().chain(&also).map(|peer| (*peer, last)));
             }

@@ -260,9 +260,13 @@ impl Driver {
                     }
                     if payload.len() > SHARED_BYTES_MAX {
                         let packed = pack(vec![payload]);
-                        [to].into_iter().chain(also).for_each(|to| self.send(to, &packed, again, ports));
+                        for to in [to].into_iter().chain(also) {
+                            self.send(to, &packed, again, ports);
+                        }
                     } else {
-                        also.into_iter().for_each(|to| shared.entry(to).or_default().push(payload.clone()));
+                        for to in also {
+                            shared.entry(to).or_default().push(payload.clone());
+                        }
                         shared.entry(to).or_default().push(payload);
                     }
                 }
@@ -296,7 +300,9 @@ impl Driver {
                 }
             }
         }
-        shared.into_iter().for_each(|(to, messages)| self.send_shared(to, messages, ports));
+        for (to, messages) in shared {
+            self.send_shared(to, messages, ports);
+        }
         actions.shrink_to(ACTIONS_KEPT);
         self.actions = actions;
         ended
@@ -311,7 +317,9 @@ impl Driver {
 
     fn send(&mut self, to: NodeId, packed: &[u8], again: bool, ports: &mut impl Ports) {
         let sealed = self.channels.seal(to.0, packed);
-        parts(packed).into_iter().flatten().for_each(|message| ports.trace(to, message, sealed.as_deref()));
+        for message in parts(packed).into_iter().flatten() {
+            ports.trace(to, message, sealed.as_deref());
+        }
         match sealed {
             Some(sealed) if again => ports.send_again(to, sealed),
             Some(sealed) => ports.send(to, sealed),

@@ -211,7 +211,9 @@ impl Node {
                 self.serve_reads();
             }
             consensus::Event::ReadRefused(id) => {
-                self.reads.refused(id).into_iter().for_each(|ticket| self.route(ticket))
+                for ticket in self.reads.refused(id) {
+                    self.route(ticket);
+                }
             }
             consensus::Event::Refused(_) => self.proposal_refused(),
             consensus::Event::Role { role, leader, term } => self.role_changed(role, leader, term),
@@ -270,8 +272,8 @@ impl Node {
             let by = self.leader_that_committed(index);
             let has_two_leaders =
                 self.divergence.dispute(index, self.chain.head_with(block), violation.to_string(), by);
-            if has_two_leaders {
-                by.into_iter().for_each(|by| self.outvoted(by));
+            if has_two_leaders && let Some(by) = by {
+                self.outvoted(by);
             }
         }
         if self.cx.has_stopped() {

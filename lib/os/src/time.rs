@@ -50,7 +50,8 @@ mod tests {
 
     #[test]
     fn times_are_formatted_and_parsed() {
-        let (time_ms, text) = (1_796_061_852_999, "2026-11-30T18:04:12.999Z");
+        let time_ms = 1_796_061_852_999;
+        let text = "2026-11-30T18:04:12.999Z";
         assert_eq!(utc_millis(time_ms), text);
         assert_eq!(utc_seconds(time_ms), "2026-11-30T18:04:12Z");
         assert_eq!(parse_utc(text).map(millis), Some(time_ms));

@@ -98,7 +98,8 @@ mod tests {
     #[test]
     fn default_mode_is_that_of_any_new_file() {
         let dir = tempfile::tempdir().unwrap();
-        let (path, plain) = (dir.path().join("file"), dir.path().join("plain"));
+        let path = dir.path().join("file");
+        let plain = dir.path().join("plain");
         fs::write(&plain, "new").unwrap();
         replace(&path, b"old", Some(0o777), Owner::Writer).unwrap();
         replace(&path, b"new", None, Owner::Writer).unwrap();
@@ -123,7 +124,8 @@ mod tests {
     #[test]
     fn creating_never_overwrites_or_follows_a_link() {
         let dir = tempfile::tempdir().unwrap();
-        let (path, link) = (dir.path().join("file"), dir.path().join("link"));
+        let path = dir.path().join("file");
+        let link = dir.path().join("link");
         symlink(&path, &link).unwrap();
         assert_eq!(create_private(&link, b"other").unwrap_err().kind(), ErrorKind::AlreadyExists);
         create_private(&path, b"secret").unwrap();

@@ -34,7 +34,7 @@ pub fn checked_name(name: &str) -> Result<String, String> {
     // Abbreviations such as EST are in the database too, but ignore daylight saving time.
     let found = zone.as_ref().and_then(TimeZone::iana_name).filter(|found| found.contains('/') || *found == "UTC");
     found.map(str::to_owned).ok_or_else(|| {
-        let start = String::from_iter(name.chars().take(64));
+        let start: String = name.chars().take(64).collect();
         format!("{start:?} is not a time zone; use an IANA name such as America/Los_Angeles, or UTC")
     })
 }

@@ -137,7 +137,9 @@ impl fmt::Display for BalanceProof {
         if let Some((key, value)) = other {
             writeln!(f, "other {}", text::base64(&[key.0, value.0].concat()))?;
         }
-        siblings.iter().try_for_each(|hash| writeln!(f, "{}", text::base64(&hash.0)))?;
+        for hash in siblings {
+            writeln!(f, "{}", text::base64(&hash.0))?;
+        }
         write!(f, "\n{log}")
     }
 }

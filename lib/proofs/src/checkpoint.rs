@@ -141,8 +141,11 @@ impl Checkpoint {
         required: usize,
     ) -> Result<Vec<&'a str>, ProofError> {
         let text = self.head.text();
-        let (mut names, mut nodes, mut witnesses) = (Vec::new(), 0, 0);
-        let (mut seen, mut unknown) = (BTreeSet::new(), 0);
+        let mut names = Vec::new();
+        let mut nodes = 0;
+        let mut witnesses = 0;
+        let mut seen = BTreeSet::new();
+        let mut unknown = 0;
         for line in &self.signatures {
             let is_signer = |key: &&VerifierKey| key.name() == line.name && key.id() == line.id;
             let Some(key) = voters.iter().chain(all_witnesses).find(is_signer) else {
@@ -161,7 +164,8 @@ impl Checkpoint {
             }
             names.push(key.name());
         }
-        let (of, quorum) = (voters.len(), voters.len() / 2 + 1);
+        let of = voters.len();
+        let quorum = voters.len() / 2 + 1;
         if nodes < quorum {
             let mut why = format!("{OTHER_KEYS}: {nodes} of {of} nodes have signed; {quorum} are needed");
             if unknown > 0 {

@@ -48,7 +48,8 @@ impl ConsistencyProof {
             return Err(ProofError::NotProven("the two checkpoints are from different clusters".to_owned()));
         }
         if old.size != self.old_size {
-            let (expected, size) = (old.size, self.old_size);
+            let expected = old.size;
+            let size = self.old_size;
             return Err(ProofError::NotProven(format!(
                 "the older checkpoint has size {expected}, but the proof is for size {size}"
             )));
@@ -61,7 +62,9 @@ impl ConsistencyProof {
 impl fmt::Display for ConsistencyProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "old {}", self.old_size)?;
-        self.hashes.iter().try_for_each(|hash| writeln!(f, "{}", text::base64(&hash.0)))?;
+        for hash in &self.hashes {
+            writeln!(f, "{}", text::base64(&hash.0))?;
+        }
         write!(f, "\n{}", self.new)
     }
 }

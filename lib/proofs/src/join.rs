@@ -79,7 +79,9 @@ impl fmt::Display for Join {
             level => writeln!(f, "raftbank join v2\nlevel {level}")?,
         }
         writeln!(f, "node {}\nnumber {}", self.node, self.number)?;
-        self.relays.iter().try_for_each(|relay| writeln!(f, "relay {relay}"))?;
+        for relay in &self.relays {
+            writeln!(f, "relay {relay}")?;
+        }
         writeln!(f, "secret {}\nmembers {}", self.secret, base64(&self.members.encode()))?;
         writeln!(f, "genesis {}", base64(&self.genesis.encode()))
     }

@@ -87,7 +87,9 @@ impl Keys {
     /// A line is invalid, the keys are inconsistent, or a voter change is not proven.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, KEYS_BYTES_MAX)?;
-        let (mut keys, mut changes, mut threshold) = (Vec::new(), Vec::new(), None);
+        let mut keys = Vec::new();
+        let mut changes = Vec::new();
+        let mut threshold = None;
         while !lines.clone().rest().is_empty() {
             let line = lines.next()?;
             if let Some(change) = line.strip_prefix(CHANGE) {
@@ -108,7 +110,9 @@ impl Keys {
             let required = usize::try_from(required).ok().filter(|required| *required <= listed);
             all.threshold = Some(required.ok_or_else(|| ProofError::Keys(why()))?);
         }
-        changes.into_iter().try_for_each(|change| all.follow(change))?;
+        for change in changes {
+            all.follow(change)?;
+        }
         Ok(all)
     }
 
@@ -220,14 +224,19 @@ fn cluster_of(name: &str) -> Option<Hash> {
 
 impl fmt::Display for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (count, quorum) = (self.first.len(), self.first.len() / 2 + 1);
+        let count = self.first.len();
+        let quorum = self.first.len() / 2 + 1;
         let origin = self.origin();
         match count {
             1 => writeln!(f, "# the only member of {origin}: a head counts if this member signed it")?,
             _ => writeln!(f, "# the {count} members of {origin}: a head counts if {quorum} of them signed it")?,
         }
-        self.first.iter().chain(&self.witnesses).try_for_each(|key| writeln!(f, "{key}"))?;
-        self.threshold.iter().try_for_each(|required| writeln!(f, "{THRESHOLD}{required}"))?;
+        for key in self.first.iter().chain(&self.witnesses) {
+            writeln!(f, "{key}")?;
+        }
+        if let Some(required) = &self.threshold {
+            writeln!(f, "{THRESHOLD}{required}")?;
+        }
         self.changes.iter().try_for_each(|VoterChange { height, voters, proof }| {
             let names: Vec<&str> = voters.iter().filter_map(|key| key.name().rsplit('/').next()).collect();
             writeln!(

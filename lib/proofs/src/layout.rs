@@ -21,7 +21,7 @@ const SIGNATURE_CHARS_MIN: usize = 92;
 /// Whether a normalised text is laid out as a receipt or balance proof. It is not if its lines were wrapped, quoted, cut
 /// off or decoded wrongly, or if other text surrounds it.
 pub fn has_proof_layout(text: &str) -> bool {
-    let sections = Vec::from_iter(text.split("\n\n"));
+    let sections: Vec<_> = text.split("\n\n").collect();
     let [claim, path, head, signatures] = sections[..] else { return false };
     let mut lines = [claim, path, head].into_iter().flat_map(str::lines);
     claim.starts_with("raftbank ") && lines.all(is_field) && signatures.lines().all(is_signature)
@@ -40,5 +40,5 @@ fn is_field(line: &str) -> bool {
 }
 
 fn is_signature(line: &str) -> bool {
-    matches!(Vec::from_iter(line.split(' '))[..], ["\u{2014}", _, data] if data.len() >= SIGNATURE_CHARS_MIN)
+    matches!(line.split(' ').collect::<Vec<_>>()[..], ["\u{2014}", _, data] if data.len() >= SIGNATURE_CHARS_MIN)
 }

@@ -38,7 +38,8 @@ impl LogProof {
     pub fn check<'a>(&self, header: &Header, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
         let hash = header.hash();
         if header.height != self.height {
-            let (block, proof) = (header.height, self.height);
+            let block = header.height;
+            let proof = self.height;
             return Err(ProofError::NotProven(format!(
                 "the block has height {block}, but the proof is for height {proof}"
             )));
@@ -58,7 +59,9 @@ impl LogProof {
 impl fmt::Display for LogProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{FIRST_LINE}\nindex {}", self.height)?;
-        self.hashes.iter().try_for_each(|hash| writeln!(f, "{}", text::base64(&hash.0)))?;
+        for hash in &self.hashes {
+            writeln!(f, "{}", text::base64(&hash.0))?;
+        }
         write!(f, "\n{}", self.checkpoint)
     }
 }

@@ -112,10 +112,14 @@ impl fmt::Display for MovementReceipt {
             writeln!(f, "account {account}\nid {}", leaf.id())?;
             leaf.date().map_or(Ok(()), |date| writeln!(f, "date {date}"))?;
         }
-        leaf.movements.iter().try_for_each(|movement| writeln!(f, "movement {}", movement_json(movement)))?;
+        for movement in &leaf.movements {
+            writeln!(f, "movement {}", movement_json(movement))?;
+        }
         writeln!(f, "index {}", leaf.index)?;
         write_header(f, header, Some(&path.salt))?;
-        path.siblings.iter().try_for_each(|hash| writeln!(f, "{}", text::base64(&hash.0)))?;
+        for hash in &path.siblings {
+            writeln!(f, "{}", text::base64(&hash.0))?;
+        }
         write!(f, "\n{log}")
     }
 }

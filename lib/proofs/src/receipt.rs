@@ -145,7 +145,8 @@ impl Receipt {
     /// # Errors
     /// The receipt is invalid.
     pub fn check_leaf<'a>(&self, leaf: Hash, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
-        let (index, count) = (self.index.into(), self.header.request_count.into());
+        let index = self.index.into();
+        let count = self.header.request_count.into();
         if merkle::root_by_inclusion(leaf, index, count, &self.hashes)? != self.header.transaction_root {
             return Err(ProofError::NotProven("the request is not in the block".to_owned()));
         }
@@ -204,7 +205,9 @@ impl fmt::Display for Receipt {
         let Self { request, index, header, salt, hashes, log } = self;
         writeln!(f, "{FIRST_LINE}\n{}\nindex {index}", request_line(request))?;
         write_header(f, header, salt.as_ref())?;
-        hashes.iter().try_for_each(|hash| writeln!(f, "{}", text::base64(&hash.0)))?;
+        for hash in hashes {
+            writeln!(f, "{}", text::base64(&hash.0))?;
+        }
         write!(f, "\n{log}")
     }
 }

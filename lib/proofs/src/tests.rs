@@ -69,7 +69,8 @@ fn signers(names: &[&str], cluster: &Hash) -> Vec<SignerKey> {
 
 #[test]
 fn keys_file_has_one_cluster_and_no_duplicates() {
-    let (cluster, other) = (Hash([1; 32]), Hash([2; 32]));
+    let cluster = Hash([1; 32]);
+    let other = Hash([2; 32]);
     let keys = |signers: &[SignerKey]| Keys::new(signers.iter().map(SignerKey::verifier).collect());
     let good = keys(&signers(&["n1", "n2", "n3"], &cluster)).expect("keys");
     assert_eq!((good.majority(), good.cluster_id()), (2, cluster));
@@ -130,7 +131,9 @@ fn receipts_stay_within_their_size_limit() {
     let memos = (0..256).flat_map(|quotes| ["", "m"].map(|letter| "\"".repeat(quotes) + letter));
     let memos = memos.chain(["m".repeat(256), "\u{1}".repeat(256), "\u{20ac}".repeat(85)]);
     let mut checkpoint = Checkpoint::new(Head { cluster_id: cluster, size: 1 << 32, root: cluster });
-    signers.iter().take(4).for_each(|signer| checkpoint.sign(signer, 0));
+    for signer in signers.iter().take(4) {
+        checkpoint.sign(signer, 0);
+    }
     for (memo, (header, salt)) in
         memos.flat_map(|memo| [(memo.clone(), (header.clone(), None)), (memo, blinded.clone())])
     {
@@ -170,7 +173,8 @@ fn oversized_export_line_is_rejected_before_parsing() {
 #[test]
 fn requests_with_the_largest_json_round_trip() {
     use raftbank_ledger::{Leg, Metadata, Original, Step, Transaction};
-    let (account, id) = (Account::parse("a").expect("a name"), |n| RequestId::parse(&format!("{n}")).expect("an id"));
+    let account = Account::parse("a").expect("a name");
+    let id = |n| RequestId::parse(&format!("{n}")).expect("an id");
     let amount = Amount::new(1).expect("an amount").into();
     let escaped = Step::Transfer(Leg { from: account.clone(), to: account, amount, memo: "\u{1}".repeat(256) });
     for filler in [escaped, Step::Void { hold: id(0) }] {

@@ -78,7 +78,9 @@ impl fmt::Display for VotersProof {
         let Self { members, header, salt, siblings, log } = self;
         writeln!(f, "{FIRST_LINE}\nmembers {}", base64(&members.encode()))?;
         write_header(f, header, salt.as_ref())?;
-        siblings.iter().try_for_each(|hash| writeln!(f, "{}", base64(&hash.0)))?;
+        for hash in siblings {
+            writeln!(f, "{}", base64(&hash.0))?;
+        }
         write!(f, "\n{log}")
     }
 }

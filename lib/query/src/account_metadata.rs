@@ -24,7 +24,7 @@ pub fn opened_accounts(operation: &Operation) -> impl Iterator<Item = (&Account,
 /// Applies an annotation: its keys are set, an empty value removes a key, and other keys stay. New keys are added in
 /// order, as long as the account has fewer than [`ACCOUNT_PAIRS_MAX`].
 pub fn annotated(current: &Metadata, annotation: &Metadata) -> Metadata {
-    let mut pairs = BTreeMap::from_iter(current.iter().filter(|(key, _)| annotation.get(key) != Some("")));
+    let mut pairs: BTreeMap<_, _> = current.iter().filter(|(key, _)| annotation.get(key) != Some("")).collect();
     for (key, value) in annotation.iter().filter(|(_, value)| !value.is_empty()) {
         if pairs.len() < ACCOUNT_PAIRS_MAX || pairs.contains_key(key) {
             pairs.insert(key, value);

@@ -31,12 +31,14 @@ pub(crate) fn warnings(
     // What must be added to the balances in `source` to get those before the current step.
     let mut offsets = BTreeMap::new();
     if is_recorded {
-        lines.iter().for_each(|line| post(&mut offsets, line, -1));
+        for line in &lines {
+            post(&mut offsets, line, -1);
+        }
     }
     let mut warnings = Vec::new();
     let steps = entry.request.transaction().into_iter().flat_map(|transaction| &transaction.steps);
     for (number, step) in steps.enumerate() {
-        let own_lines = Vec::from_iter(lines.iter().filter(|line| line.step == number));
+        let own_lines: Vec<_> = lines.iter().filter(|line| line.step == number).collect();
         let (verb, accounts) = match step {
             Step::Draw { from, amount: None, .. } => ("sweep", &from[..]),
             // The last account pays the rest, like the payer of any transfer.
@@ -60,7 +62,9 @@ pub(crate) fn warnings(
                 ));
             }
         }
-        own_lines.into_iter().for_each(|line| post(&mut offsets, line, 1));
+        for line in own_lines {
+            post(&mut offsets, line, 1);
+        }
     }
     Ok(warnings)
 }

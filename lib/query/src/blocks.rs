@@ -30,7 +30,9 @@ pub fn stream(
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let (from, to) = span::heights(source, Some(from), to, head)?;
-    (from..=to).try_for_each(|height| deliver(sink, &block(source, height, head)?))?;
+    for height in from..=to {
+        deliver(sink, &block(source, height, head)?)?;
+    }
     Ok(NodeReply::End { count: (to + 1).saturating_sub(from) })
 }
 

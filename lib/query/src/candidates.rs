@@ -42,9 +42,9 @@ pub fn expand(source: &impl Source, patterns: &[String]) -> Result<Option<BTreeS
 
 /// The requests from `first` on that name one of the accounts.
 pub fn naming(source: &impl Source, accounts: BTreeSet<Account>, first: Position) -> Seek<'_> {
-    let mut all =
-        Vec::from_iter(accounts.into_iter().map(|account| Postings { account, first, rows: None, row: Vec::new() }));
-    let mut newest = BinaryHeap::from_iter((0..all.len()).map(|number| (Position(u64::MAX), number)));
+    let mut all: Vec<_> =
+        accounts.into_iter().map(|account| Postings { account, first, rows: None, row: Vec::new() }).collect();
+    let mut newest: BinaryHeap<_> = (0..all.len()).map(|number| (Position(u64::MAX), number)).collect();
     Box::new(move |at, work| {
         while let Some(&(position, number)) = newest.peek() {
             if position <= at {
@@ -82,7 +82,8 @@ impl<'a> Postings<'a> {
                 None => source.mentions(&self.account, self.first..=at, true)?,
             };
             self.row.clear();
-            (read, *work) = (read + 1, *work + ROW_COST);
+            read += 1;
+            *work += ROW_COST;
             if !self.rows.insert(rows)(&mut self.row)? {
                 return Ok(None);
             }

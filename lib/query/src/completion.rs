@@ -23,7 +23,8 @@ pub fn from_memory(reply: &mut ExecutedReply, state: &State, today: impl FnOnce(
     if reply.entry.is_empty() {
         return !reply.is_partial;
     }
-    let (entry, holds) = (decode_entry(reply), decode_holds(reply));
+    let entry = decode_entry(reply);
+    let holds = decode_holds(reply);
     let operation = &entry.request.operation;
     if let Outcome::Refused(refusal) = entry.outcome {
         if entry.request.transaction().is_some() {
@@ -60,11 +61,14 @@ pub fn from_index(
     booked_ms: u64,
     is_recorded: bool,
 ) -> Result<(), Error> {
-    let (position, is_recalled) = ((reply.written.height, reply.written.index), reply.entry.is_empty());
+    let position = (reply.written.height, reply.written.index);
+    let is_recalled = reply.entry.is_empty();
     if is_recalled {
         reply.entry = source.entry(Position::new(position.0, position.1))?.1.encode();
     }
-    let (entry, mut holds, mut finder) = (decode_entry(reply), decode_holds(reply), Finder::new(source));
+    let entry = decode_entry(reply);
+    let mut holds = decode_holds(reply);
+    let mut finder = Finder::new(source);
     let request = &entry.request;
     reply.is_partial = false;
     if entry.outcome != Outcome::Committed {

@@ -52,7 +52,8 @@ pub fn for_each(
 ) -> Result<(), Error> {
     let end = Position::new(end, 0);
     while first < end {
-        let (mut batch, mut batch_end) = (Vec::new(), end);
+        let mut batch = Vec::new();
+        let mut batch_end = end;
         visit(mentions(source, account, bounds, first.height()..=end.height() - 1)?, |mention| {
             batch.extend(Some(mention.position).filter(|position| (first..batch_end).contains(position)));
             if batch.len() == 2 * BATCH_POSITIONS {

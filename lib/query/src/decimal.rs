@@ -62,7 +62,8 @@ impl From<Money> for Decimal {
 /// Formats as `1500.50`.
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (one, width) = (10_u128.pow(DECIMALS), usize::from(self.decimals));
+        let one = 10_u128.pow(DECIMALS);
+        let width = usize::from(self.decimals);
         let fraction = self.value % one / 10_u128.pow(DECIMALS - u32::from(self.decimals));
         write!(f, "{}", self.value / one)?;
         if width > 0 { write!(f, ".{fraction:0width$}") } else { Ok(()) }
@@ -75,7 +76,7 @@ mod tests {
 
     #[test]
     fn reads_both_conventions_and_nothing_else() {
-        let read = |text: &str| Vec::from_iter(Decimal::readings(text).map(|number| number.to_string())).join(" ");
+        let read = |text: &str| Decimal::readings(text).map(|number| number.to_string()).collect::<Vec<_>>().join(" ");
         for (text, readings) in [
             ("0", "0"),
             ("15.07", "15.07"),
@@ -89,7 +90,8 @@ mod tests {
         ] {
             assert_eq!(read(text), readings, "{text}");
         }
-        let (too_large, too_fine) = ("9".repeat(30), format!("0.{}", "1".repeat(19)));
+        let too_large = "9".repeat(30);
+        let too_fine = format!("0.{}", "1".repeat(19));
         for text in ["", "-1", "+1", "1.", ".5", "1,", "12,50.00", "1,,250", "1.2.3", "1e3", "٣", &too_large, &too_fine]
         {
             assert_eq!(read(text), "", "{text}");

@@ -13,7 +13,7 @@ pub fn principal_lines<'a>(lines: &[EntryLine<'a>]) -> Vec<EntryLine<'a>> {
         LineKind::Void | LineKind::Adjust => false,
         kind => !(kind.captures() && is_placed_here(line)),
     };
-    let principal = Vec::from_iter(lines.iter().filter(is_principal).cloned());
+    let principal: Vec<_> = lines.iter().filter(is_principal).cloned().collect();
     if principal.is_empty() { lines.to_vec() } else { principal }
 }
 
@@ -80,7 +80,9 @@ pub fn are_funders_repaid(parts: &[PaidPart<'_>]) -> bool {
 /// moved, and what is left of that to refund.
 // The client library has released this signature. Our own code calls `are_funders_repaid`.
 pub fn is_refunded_in_full(parts: &[([&Account; 2], u64, u64)]) -> bool {
-    are_funders_repaid(&Vec::from_iter(parts.iter().map(|&([from, to], paid, left)| PaidPart { from, to, paid, left })))
+    are_funders_repaid(
+        &parts.iter().map(|&([from, to], paid, left)| PaidPart { from, to, paid, left }).collect::<Vec<_>>(),
+    )
 }
 
 /// For each part, what went back to an account that funded the payment.
@@ -115,14 +117,14 @@ mod tests {
     /// Each leg is `FROM TO AMOUNT ASSET`.
     fn headline(legs: &[&str]) -> String {
         let leg = |text: &&str| {
-            let [from, to, amount, asset] = Vec::from_iter(text.split(' ')).try_into().unwrap();
+            let [from, to, amount, asset] = text.split(' ').collect::<Vec<_>>().try_into().unwrap();
             let [from, to] = [from, to].map(|name| Account::parse(name).unwrap());
             Leg { from, to, amount: Money::parse(amount, asset).unwrap(), memo: String::new() }
         };
         let operation = Operation::Linked { legs: legs.iter().map(leg).collect() };
         let request = Request::new(RequestId::parse("p").unwrap(), operation).unwrap();
         let entry = Entry { request, outcome: Outcome::Committed };
-        Vec::from_iter(headline_amounts(&entry.lines(&[])).iter().map(Money::to_string)).join(", ")
+        headline_amounts(&entry.lines(&[])).iter().map(Money::to_string).collect::<Vec<_>>().join(", ")
     }
 
     #[test]

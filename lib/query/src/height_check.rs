@@ -50,15 +50,19 @@ fn has_no_such_day(number: u64) -> bool {
 fn unix_time(number: u64) -> Option<String> {
     let is_time = |seconds: &u64| UNIX_SECONDS.contains(seconds) && number != u64::from(i32::MAX.unsigned_abs());
     let seconds = [1, 1_000, 1_000_000, 1_000_000_000].map(|unit| number / unit).into_iter().find(is_time)?;
-    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
+    let hour = seconds / 3_600 % 24;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
     Some(format!("{}T{hour:02}:{minute:02}:{second:02}Z", Day::of(seconds * 1_000)))
 }
 
 /// `YYYYMMDDhhmm` or `YYYYMMDDhhmmss`.
 fn compact_time(number: u64) -> Option<String> {
     [number, number.saturating_mul(100)].into_iter().find_map(|number| {
-        let (date, hour, minute, second) =
-            (day(number / 1_000_000)?, number / 10_000 % 100, number / 100 % 100, number % 100);
+        let date = day(number / 1_000_000)?;
+        let hour = number / 10_000 % 100;
+        let minute = number / 100 % 100;
+        let second = number % 100;
         (hour < 24 && minute < 60 && second < 60).then(|| format!("{date}T{hour:02}:{minute:02}:{second:02}"))
     })
 }
@@ -67,7 +71,9 @@ fn compact_time(number: u64) -> Option<String> {
 fn short_date(number: u64) -> Option<String> {
     let number = u32::try_from(number).ok()?;
     let new = |year, month, day| (2000..2100).contains(&year).then(|| Day::new(year, month, day)).flatten();
-    let (first, second, year) = (number / 1_000_000, number / 10_000 % 100, number % 10_000);
+    let first = number / 1_000_000;
+    let second = number / 10_000 % 100;
+    let year = number % 10_000;
     let found = (new(year, second, first).or_else(|| new(year, first, second)))
         .or_else(|| new(number / 100, number % 100, 1))
         .or_else(|| new(2000 + number / 10_000, number / 100 % 100, number % 100).filter(|_| number >= 100_000));

@@ -22,13 +22,16 @@ impl<'a> Sieve<'a> {
             text.as_deref().map(|text| Decimal::readings(text).next().ok_or_else(wrong)).transpose()
         };
         let mut kinds = [false; 256];
-        filter.kinds.iter().for_each(|number| kinds[usize::from(*number)] = true);
+        for number in &filter.kinds {
+            kinds[usize::from(*number)] = true;
+        }
         Ok(Self { filter, kinds, min: bound(&filter.amount_min)?, max: bound(&filter.amount_max)? })
     }
 
     /// The criteria that need no lookup.
     pub fn admits_steps(&self, entry: &Entry) -> bool {
-        let (LineFilter { kinds, is_refused, only_forced, .. }, operation) = (self.filter, &entry.request.operation);
+        let LineFilter { kinds, is_refused, only_forced, .. } = self.filter;
+        let operation = &entry.request.operation;
         is_refused.is_none_or(|wanted| wanted == (entry.outcome != Outcome::Committed))
             && (!only_forced || operation.is_forced())
             && (kinds.is_empty() || operation.steps().any(|step| self.kinds[step.kind as usize]))

@@ -18,7 +18,8 @@ pub(crate) fn stream(
     rows: impl Iterator<Item = Result<(String, Vec<u8>), Error>>,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
-    let (mut rows, mut count) = (rows.peekable(), 0);
+    let mut rows = rows.peekable();
+    let mut count = 0;
     loop {
         let accounts: Vec<_> = rows.by_ref().take(ACCOUNT_ROWS_MAX).collect::<Result<_, _>>()?;
         count += accounts.len() as u64;
@@ -72,7 +73,9 @@ pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery)
     let rows = numbers.map(|number| snapshot.row(number)).chain(unused.clone());
     let (rows, more) = query.select(rows.map(|(account, state)| (account.as_str(), state)));
     let mut sums = snapshot.sums.clone();
-    unused.for_each(|(_, state)| _ = sums.entry(state.asset).or_default());
+    for (_, state) in unused {
+        _ = sums.entry(state.asset).or_default();
+    }
     NodeReply::AccountPage(AccountPageReply {
         height: snapshot.height,
         accounts: rows.into_iter().map(encoded).collect(),
@@ -86,7 +89,9 @@ pub fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> NodeReply {
     let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
     let rows = snapshot.rows().chain(unused).map(|(account, state)| (account.as_str(), state));
     let mut totals = Totals::default();
-    query.matching(rows).for_each(|state| totals.add(state));
+    for state in query.matching(rows) {
+        totals.add(state);
+    }
     NodeReply::Totals { height: snapshot.height, totals: totals.encode() }
 }
 

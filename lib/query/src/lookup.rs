@@ -56,7 +56,10 @@ pub fn entry_at(source: &impl Source, height: u64, index: u32) -> Result<NodeRep
 }
 
 pub fn entries(source: &impl Source, ids: &[String]) -> Result<NodeReply, Error> {
-    let (mut rows, mut covered, mut done, mut bytes) = (Vec::new(), BTreeSet::new(), 0, 0);
+    let mut rows = Vec::new();
+    let mut covered = BTreeSet::new();
+    let mut done = 0;
+    let mut bytes = 0;
     for id in ids.iter().take(HELD_ROWS_MAX) {
         let id = parse_id(id)?;
         if !covered.contains(&id)

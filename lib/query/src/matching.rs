@@ -43,7 +43,8 @@ impl<'a> Matcher<'a> {
 
     /// Whether an entry matches. For `holds`, see [`Entry::for_each_line`].
     pub fn matches<'e>(&self, entry: &'e Entry, holds: impl Fn(&RequestId) -> Option<HoldRef<'e>>) -> bool {
-        let (request, query) = (&entry.request, self.query);
+        let request = &entry.request;
+        let query = self.query;
         let operation = &request.operation;
         let mut has_metadata = has_pairs(entry, &query.metadata, std::iter::empty);
         let mut has_account = query.account.is_none();
@@ -53,8 +54,12 @@ impl<'a> Matcher<'a> {
             hits.text(value);
             hits.pair(key, value);
         };
-        request.metadata.iter().for_each(|pair| look_in_pair(&mut hits, pair));
-        request.attestation().into_iter().for_each(|attestation| hits.text(attestation.prefix.as_str()));
+        for pair in request.metadata.iter() {
+            look_in_pair(&mut hits, pair);
+        }
+        if let Some(attestation) = request.attestation() {
+            hits.text(attestation.prefix.as_str());
+        }
         for account in operation.managed_accounts().chain(entry.refused_refund_parties().map(|(_, account)| account)) {
             if self.reads_foreign_lines || (self.sees)(account) {
                 has_account = has_account || self.is_wanted(account);
@@ -63,7 +68,9 @@ impl<'a> Matcher<'a> {
         }
         if self.reads_foreign_lines {
             // Also the steps that have no line.
-            operation.steps().filter_map(|step| step.related).for_each(|id| hits.text(id.as_str()));
+            for id in operation.steps().filter_map(|step| step.related) {
+                hits.text(id.as_str());
+            }
         }
         let is_amount =
             |money: Money| query.amount.as_ref().is_none_or(|text| money.asset.amount(text) == Ok(money.amount));
@@ -83,9 +90,15 @@ impl<'a> Matcher<'a> {
             has_amount = has_amount || is_amount(line.amount);
             hits.text(line.memo);
             hits.money(line.amount);
-            accounts.into_iter().for_each(|account| hits.text(account.as_str()));
-            line.hold.into_iter().chain(line.refunds).for_each(|id| hits.text(id.as_str()));
-            line.inherited().filter(|_| inherits).for_each(|pair| look_in_pair(&mut hits, pair));
+            for account in accounts {
+                hits.text(account.as_str());
+            }
+            for id in line.hold.into_iter().chain(line.refunds) {
+                hits.text(id.as_str());
+            }
+            for pair in line.inherited().filter(|_| inherits) {
+                look_in_pair(&mut hits, pair);
+            }
             lines.extend(needs_sums.then_some(line));
         });
         if lines.len() > 1 {

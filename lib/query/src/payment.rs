@@ -37,7 +37,8 @@ impl Payment {
     pub fn of(moved: &Moved) -> Option<Self> {
         payments_of(moved).into_iter().reduce(|mut whole, step| {
             if whole.pending.is_none() {
-                (whole.pending, whole.held_by) = (step.pending, step.held_by);
+                whole.pending = step.pending;
+                whole.held_by = step.held_by;
             }
             whole.reverses = whole.reverses.or(step.reverses);
             whole.parts.extend(step.parts);
@@ -63,7 +64,8 @@ pub fn payments_of(moved: &Moved) -> Vec<Payment> {
 
 /// [`payments_of`] with only the lines that `is_wanted` accepts.
 pub(crate) fn payments_where(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Vec<Payment> {
-    let (request, mut payments) = (&moved.entry.request, Vec::<Payment>::new());
+    let request = &moved.entry.request;
+    let mut payments = Vec::<Payment>::new();
     let add_line = |line: EntryLine<'_>| {
         if !line.moved || !is_wanted(&line) {
             return;
@@ -128,15 +130,21 @@ impl Search {
     /// [`Search::matches`] with the text parsed already. `sums` are the amounts that the part is a share of.
     pub(crate) fn matches_words(&self, words: &Words, payment: &Payment, part: &Part, sums: &[Money]) -> bool {
         let mut hits = words.hits();
-        [part.memo.as_str(), payment.id.as_str(), payment.holds()].into_iter().for_each(|text| hits.text(text));
-        payment.metadata.iter().for_each(|(key, value)| hits.pair(key, value));
+        for text in [part.memo.as_str(), payment.id.as_str(), payment.holds()] {
+            hits.text(text);
+        }
+        for (key, value) in payment.metadata.iter() {
+            hits.pair(key, value);
+        }
         // Scripts look up `invoice 100`, and must not get every invoice over 100.00.
         let is_asset = |word: &str| word.eq_ignore_ascii_case(part.amount.asset.code());
         if self.text.contains(['.', ','])
             || self.text.contains(CURRENCY_SIGNS)
             || self.text.split_whitespace().any(is_asset)
         {
-            sums.iter().chain([&part.amount]).for_each(|amount| hits.money(*amount));
+            for amount in sums.iter().chain([&part.amount]) {
+                hits.money(*amount);
+            }
         }
         hits.is_complete()
             && self.account.as_ref().is_none_or(|account| [&part.from, &part.to].contains(&account))

@@ -151,8 +151,8 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
     }
     let steps = request.transaction().map_or(&[][..], |transaction| &transaction.steps);
     let refunds = entry.refused_refund_parties().map(|(number, named)| (number, &steps[number], named));
-    let mut lineless =
-        Vec::from_iter(lineless_steps(&request.operation).chain(refunds).filter(|(.., named)| *named == account));
+    let mut lineless: Vec<_> =
+        lineless_steps(&request.operation).chain(refunds).filter(|(.., named)| *named == account).collect();
     lineless.sort_by_key(|(number, ..)| *number);
     let mut lineless = lineless.into_iter().peekable();
     let of_step = |(number, step, _): (usize, &Step, &Account)| Posting {
@@ -167,7 +167,8 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         while let Some(step) = lineless.next_if(|(number, ..)| *number < line.step) {
             each(of_step(step));
         }
-        let (pays, receives) = (*line.from == *account, *line.to == *account);
+        let pays = *line.from == *account;
+        let receives = *line.to == *account;
         if !pays && !receives {
             return;
         }
@@ -197,7 +198,9 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         });
     };
     entry.for_each_line(|id| moved.related_hold(id), post_line);
-    lineless.map(of_step).for_each(each);
+    for step in lineless {
+        each(of_step(step));
+    }
 }
 
 /// The steps of a recorded transaction that name an account in no line, with their numbers and that account: opens, and

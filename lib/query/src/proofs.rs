@@ -85,12 +85,14 @@ pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error
 /// The name is invalid.
 pub fn balance_proof(account: &str, state: &State, is_salted: bool) -> Result<NodeReply, Error> {
     let account = Account::parse(account)?;
-    let (balance, salt) = (proven(&account, state), state.account_salt(&account).map(|salt| salt.0));
+    let balance = proven(&account, state);
+    let salt = state.account_salt(&account).map(|salt| salt.0);
     Ok(if is_salted { NodeReply::SaltedBalanceAt { balance, salt } } else { NodeReply::BalanceAt(balance) })
 }
 
 fn proven(account: &Account, state: &State) -> BalanceAtReply {
-    let (height, (state, proof)) = (state.tip().height, state.prove(account));
+    let height = state.tip().height;
+    let (state, proof) = state.prove(account);
     let other = match proof.end {
         PlaceInTree::Other { key, value } => Some((key.0, value.0)),
         PlaceInTree::Value(_) | PlaceInTree::Empty => None,

@@ -35,13 +35,17 @@ impl Facts {
     pub fn refundable_assets(&self, payment: &RequestId, step: Option<u8>) -> Result<Vec<Option<Asset>>, ApiError> {
         let entry = &self.entry(payment)?.entry;
         self.check_committed(payment, entry)?;
-        let assets = Vec::from_iter(self.parts(payment, step).into_iter().map(|(number, part)| match part {
-            Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => Some(amount.asset),
-            Refundable::Hold(id) => Some(self.holds.get(id)?.amount.asset),
-            Refundable::Drawn { .. } => {
-                Some(entry.request.transaction()?.effects_of(number.into()).first()?.amount.asset)
-            }
-        }));
+        let assets: Vec<_> = self
+            .parts(payment, step)
+            .into_iter()
+            .map(|(number, part)| match part {
+                Refundable::Moved { amount, .. } | Refundable::PartialCapture { amount, .. } => Some(amount.asset),
+                Refundable::Hold(id) => Some(self.holds.get(id)?.amount.asset),
+                Refundable::Drawn { .. } => {
+                    Some(entry.request.transaction()?.effects_of(number.into()).first()?.amount.asset)
+                }
+            })
+            .collect();
         let why = match step {
             _ if assets.iter().any(Option::is_some) => return Ok(assets),
             Some(step) => format!("the payment has no step {step} that can be refunded; steps count from 0"),
@@ -63,7 +67,8 @@ impl Facts {
             quoted = self.entry(pending)?;
         }
         self.check_committed(payment, &quoted.entry)?;
-        let (original, first) = (&quoted.original, id.and_then(|id| self.entries.get(id)).map(|first| &first.entry));
+        let original = &quoted.original;
+        let first = id.and_then(|id| self.entries.get(id)).map(|first| &first.entry);
         let hold = self.holds.get(&original.id);
         let was_transaction = first.map(|first| first.request.transaction().is_some());
         // The single verb cannot tell captures apart, and an open hold may get more of them.
@@ -107,7 +112,8 @@ impl Facts {
             if was_remainder {
                 return Ok(*amount);
             }
-            let (id, verb) = (&request.id, if *outcome == Outcome::Committed { "refunded" } else { "tried to refund" });
+            let id = &request.id;
+            let verb = if *outcome == Outcome::Committed { "refunded" } else { "tried to refund" };
             let message =
                 format!("request id {id} already {verb} {amount} of {payment}; use a new id to refund the rest");
             return Err(self.refusal("id_reused", message));
@@ -164,7 +170,8 @@ impl Facts {
 /// # Errors
 /// Those of [`Facts::single_refund`].
 pub fn resolve_refund(source: &impl Source, query: &RefundQuery) -> Result<NodeReply, Error> {
-    let (payment, id) = (parse_id(&query.payment)?, query.id.as_deref().map(parse_id).transpose()?);
+    let payment = parse_id(&query.payment)?;
+    let id = query.id.as_deref().map(parse_id).transpose()?;
     let facts = Gathering::of_refund(payment.clone(), query.step, id.clone()).read(source)?;
     // Such a client sees to that itself.
     let facts = Facts { freshness: Freshness::Current, ..facts };

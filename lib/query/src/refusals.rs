@@ -37,7 +37,8 @@ pub fn explain<Permit>(
             return Err(Error::unknown_block(height, source.head()));
         }
         let block = decoded(source, height)?;
-        let (changes, mut needs_replay) = (TermChanges::of(&block), Vec::new());
+        let changes = TermChanges::of(&block);
+        let mut needs_replay = Vec::new();
         for (slot, index) in wanted {
             let Some(entry) = block.entries.get(index as usize) else { continue };
             let Outcome::Refused(refusal) = entry.outcome else { continue };
@@ -114,7 +115,8 @@ fn payer<'a>(
     at: Position,
     line: &'a EntryLine<'a>,
 ) -> Result<Option<AccountState>, Error> {
-    let (payer, asset) = (&*line.from, line.amount.asset);
+    let payer = &*line.from;
+    let asset = line.amount.asset;
     Ok(match changes.0.range((payer, 0)..(payer, at.index())).next_back() {
         Some((_, Some(asset))) => Some(AccountState::new(*asset, 0)),
         // Closure is checked before the asset.

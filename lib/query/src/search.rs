@@ -118,7 +118,8 @@ fn rarest_pair<'a>(
     query: &'a SearchQuery,
     span: &RangeInclusive<Position>,
 ) -> Result<Option<&'a (String, String)>, Error> {
-    let (mut rarest, mut fewest) = (query.metadata.first(), PROBE_ROWS_MAX);
+    let mut rarest = query.metadata.first();
+    let mut fewest = PROBE_ROWS_MAX;
     for pair in query.metadata.iter().filter(|_| query.metadata.len() > 1) {
         let mut rows = 0;
         source.with_metadata(&pair.0, &pair.1, span.clone(), &mut |_| {
@@ -126,7 +127,8 @@ fn rarest_pair<'a>(
             Ok(rows < fewest)
         })?;
         if rows < fewest {
-            (rarest, fewest) = (Some(pair), rows);
+            rarest = Some(pair);
+            fewest = rows;
         }
     }
     Ok(rarest)
@@ -142,7 +144,8 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
         let (first, end) =
             dated.map_or((start, end), |(first, last)| (start.min(first.height()), end.max(last.height() + 1)));
         let before = self.query.before.map_or(u64::MAX, |(height, index)| Position::new(height, index).0);
-        let (first, end) = (Position::new(first, 0), Position::new(end, 0).0.min(before));
+        let first = Position::new(first, 0);
+        let end = Position::new(end, 0).0.min(before);
         Ok((first.0 < end).then(|| first..=Position(end - 1)))
     }
 
@@ -168,7 +171,8 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
                 next = at.0.checked_sub(1).map(Position);
             }
         }
-        (self.end.next, self.end.time_ms) = (None, 0);
+        self.end.next = None;
+        self.end.time_ms = 0;
         Ok(())
     }
 
@@ -197,7 +201,9 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
             if self.sieve.admits_lines(entry, &holds) && self.matcher.matches(entry, |id| RelatedHold::find(&holds, id))
             {
                 self.rows.push(position, time_ms, entry)?;
-                holds.iter().try_for_each(|hold| self.push_hold(position, hold))?;
+                for hold in &holds {
+                    self.push_hold(position, hold)?;
+                }
                 self.found += 1;
             }
         }

@@ -60,7 +60,8 @@ impl Span {
                 Err(Error::bad_range("a date cannot be combined with a height or a time"))
             }
         };
-        let (first, last) = (day(self.from)?, day(self.to)?);
+        let first = day(self.from)?;
+        let last = day(self.to)?;
         if let (Some(first), Some(last)) = (first, last)
             && last < first
         {
@@ -112,7 +113,8 @@ fn height(source: &impl Source, when: When, is_first: bool, head: u64) -> Result
 
 /// Counts the leading blocks that satisfy `is_early`, by binary search: block times never decrease.
 pub fn count(source: &impl Source, head: u64, is_early: impl Fn(&Header) -> bool) -> Result<u64, Error> {
-    let (mut low, mut high) = (0, head + 1);
+    let mut low = 0;
+    let mut high = head + 1;
     while low < high {
         let middle = low + (high - low) / 2;
         if is_early(&source.header(middle)?) { low = middle + 1 } else { high = middle }

@@ -41,7 +41,7 @@ pub fn incoming_holds<'a>(
     is_all: bool,
 ) -> Option<String> {
     let incoming = holds.filter(|(_, hold)| hold.is_open() && hold.to == *account);
-    let mut ids = Vec::from_iter(incoming.map(|(id, _)| id.as_str()).take(HOLDS_NAMED_MAX + 1));
+    let mut ids: Vec<_> = incoming.map(|(id, _)| id.as_str()).take(HOLDS_NAMED_MAX + 1).collect();
     let more = if ids.len() > HOLDS_NAMED_MAX || !is_all { " and maybe more" } else { "" };
     ids.truncate(HOLDS_NAMED_MAX);
     (!ids.is_empty()).then(|| {

@@ -92,8 +92,10 @@ impl TryFrom<PostingRow> for Posting {
     type Error = DecodeError;
 
     fn try_from(row: PostingRow) -> Result<Self, DecodeError> {
-        let (request, amount) = (row.request, row.amount.as_ref().map(money).transpose()?);
-        let (kind, outcome) = (row.kind.map(kind).transpose()?, Outcome::from_byte(row.outcome)?);
+        let request = row.request;
+        let amount = row.amount.as_ref().map(money).transpose()?;
+        let kind = row.kind.map(kind).transpose()?;
+        let outcome = Outcome::from_byte(row.outcome)?;
         Ok(Self {
             height: request.height,
             index: request.index,

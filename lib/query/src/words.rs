@@ -148,7 +148,8 @@ impl Term {
 
 /// Splits at white space, except between double quotes.
 fn split(text: &str) -> Vec<&str> {
-    let (mut words, mut rest) = (Vec::new(), text.trim_start());
+    let mut words = Vec::new();
+    let mut rest = text.trim_start();
     while !rest.is_empty() {
         let quoted = rest.strip_prefix('"').and_then(|inner| inner.split_once('"'));
         let (word, after) = quoted.or_else(|| rest.split_once(char::is_whitespace)).unwrap_or((rest, ""));
@@ -168,7 +169,9 @@ mod tests {
     fn finds(text: &str, amount: &str, asset: &str) -> bool {
         let words = Words::new(text);
         let mut hits = words.hits();
-        ["a17f-0042", "Trekking tent, GRÖSSE 3", "ORD-101388"].into_iter().for_each(|text| hits.text(text));
+        for text in ["a17f-0042", "Trekking tent, GRÖSSE 3", "ORD-101388"] {
+            hits.text(text);
+        }
         hits.pair("order", "ORD-101388");
         hits.pair("name", "Ada King");
         hits.money(Money::parse(amount, asset).unwrap());
@@ -188,10 +191,14 @@ mod tests {
     #[test]
     fn amounts_are_found_as_printed_and_as_typed() {
         for text in ["15.07", "15,07", "15.07 EUR", "eur 15.07", "tent 15.07"] {
-            assert!(finds(text, "15.07", "EUR") && !finds(text, "15.70", "EUR"), "{text}");
+            assert!(finds(text, "15.07", "EUR"), "{text}");
+            assert!(!finds(text, "15.70", "EUR"), "{text}");
         }
-        assert!(finds("1,500.00", "1500.00", "EUR") && finds("1,500 JPY", "1500", "JPY"));
-        assert!(!finds("15.07 USD", "15.07", "EUR") && !finds("1,500", "1.50", "EUR") && !finds("EUR", "1.00", "EUR"));
+        assert!(finds("1,500.00", "1500.00", "EUR"));
+        assert!(finds("1,500 JPY", "1500", "JPY"));
+        assert!(!finds("15.07 USD", "15.07", "EUR"));
+        assert!(!finds("1,500", "1.50", "EUR"));
+        assert!(!finds("EUR", "1.00", "EUR"));
     }
 
     #[test]

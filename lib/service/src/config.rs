@@ -63,7 +63,9 @@ fn read<T: Settings>(path: &Path, text: &str, variables: Option<HashMap<String, 
         .add_source(environment)
         .build()
         .and_then(|mut config| {
-            T::RENAMED.iter().try_for_each(|names| rename(&mut config.cache, *names))?;
+            for names in T::RENAMED {
+                rename(&mut config.cache, *names)?;
+            }
             forbid_rounding(&mut config.cache);
             config.try_deserialize()
         })
@@ -120,8 +122,16 @@ fn forbid_rounding(value: &mut Value) {
         ValueKind::Float(number) if number.fract() != 0.0 || number.abs() > u64::MAX as f64 => {
             value.kind = ValueKind::String(number.to_string());
         }
-        ValueKind::Table(table) => table.values_mut().for_each(forbid_rounding),
-        ValueKind::Array(items) => items.iter_mut().for_each(forbid_rounding),
+        ValueKind::Table(table) => {
+            for value in table.values_mut() {
+                forbid_rounding(value);
+            }
+        }
+        ValueKind::Array(items) => {
+            for item in items {
+                forbid_rounding(item);
+            }
+        }
         _ => {}
     }
 }
@@ -222,7 +232,8 @@ mod tests {
         let long = "x".repeat(200_000);
         for (text, word) in [(format!("{GOOD}{long}"), "line 5"), (format!("{GOOD}{long} = 1"), "expected one of")] {
             let message = read(&text, &[]).unwrap_err();
-            assert!(message.len() < 1_000 && message.contains(word), "{message:.2000}");
+            assert!(message.len() < 1_000, "{message:.2000}");
+            assert!(message.contains(word), "{message:.2000}");
         }
     }
 
@@ -231,7 +242,8 @@ mod tests {
         let seats = |number: &str| read(&GOOD.replace('4', number), &[]).map(|room| room.seats);
         for number in ["0.4", "1.5", "-0.2", "nan", "inf", "1e30"] {
             let message = seats(number).unwrap_err();
-            assert!(message.contains("room.seats") && message.contains("expected an integer"), "{message}");
+            assert!(message.contains("room.seats"), "{message}");
+            assert!(message.contains("expected an integer"), "{message}");
         }
         assert_eq!((seats("4.0"), seats("1e3")), (Ok(4), Ok(1_000)));
     }
@@ -271,7 +283,8 @@ mod tests {
         ];
         for (text, variables, word) in cases {
             let message = read(text, variables).unwrap_err();
-            assert!(message.contains("sample.toml") && message.contains(word), "{message}");
+            assert!(message.contains("sample.toml"), "{message}");
+            assert!(message.contains(word), "{message}");
             assert!(!message.contains('\n'), "{message}");
         }
         let missing = Sample::load(Path::new("/does/not/exist.toml")).unwrap_err();

@@ -95,7 +95,8 @@ pub(crate) fn diagnose(key: &str, path: &Path, what: &str, error: &io::Error) ->
     match error.kind() {
         ErrorKind::ReadOnlyFilesystem => outside_unit(key, path).map(Diagnosis::Misconfigured),
         ErrorKind::PermissionDenied => {
-            let (user, path) = (user(rustix::process::geteuid().as_raw()), path.display());
+            let user = user(rustix::process::geteuid().as_raw());
+            let path = path.display();
             Some(Diagnosis::Misconfigured(format!(
                 "{what}: {error}; the process runs as user {user}, who must own {path} and its contents: run \
                  `chown -R {user} {path}` as root, then restart it; this is not a disk failure"
@@ -189,7 +190,8 @@ mod tests {
             assert!(diagnosis(number).is_none(), "{number}");
         }
         let Some(Diagnosis::Misconfigured(advice)) = diagnosis(13) else { panic!("no ownership diagnosis") };
-        assert!(advice.contains("chown -R ") && advice.contains(&dir.path().display().to_string()), "{advice}");
+        assert!(advice.contains("chown -R "), "{advice}");
+        assert!(advice.contains(&dir.path().display().to_string()), "{advice}");
     }
 
     #[test]

@@ -123,7 +123,9 @@ mod tests {
             ];
             for (failure, code) in failures {
                 let text = failure.to_string();
-                assert!(failure.exit_code() == code && text.contains(word) && text.contains("/run/n1.sock"), "{text}");
+                assert!(failure.exit_code() == code, "{text}");
+                assert!(text.contains(word), "{text}");
+                assert!(text.contains("/run/n1.sock"), "{text}");
             }
         }
     }

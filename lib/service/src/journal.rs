@@ -102,7 +102,9 @@ impl Journal {
     fn queue(name: &str, common: &[(&str, &str)], capacity: usize) -> (Self, Receiver<Job>) {
         let mut fields = Vec::new();
         put(&mut fields, "SYSLOG_IDENTIFIER", name);
-        common.iter().for_each(|(field, value)| put_prefixed(&mut fields, field, value));
+        for (field, value) in common {
+            put_prefixed(&mut fields, field, value);
+        }
         let (queue, jobs) = mpsc::sync_channel(capacity);
         (Self { common: fields.into(), queue, stats: Arc::default() }, jobs)
     }
@@ -256,7 +258,8 @@ mod tests {
         let stats = Arc::clone(&journal.stats);
         tracing::subscriber::with_default(Registry::default().with(journal), log);
         assert!(stats.bytes.load(Ordering::Relaxed) <= QUEUED_BYTES_MAX);
-        let (mut tried, mut reported) = (Vec::new(), Vec::new());
+        let mut tried = Vec::new();
+        let mut reported = Vec::new();
         let deliver = |entry: &[u8]| {
             tried.push(entry.to_vec());
             accepts(tried.len())
@@ -275,10 +278,13 @@ mod tests {
         let (entries, _) = logged(8, log, |_| true);
         let entry = |fields: &[(&str, &str)]| {
             let mut entry = Vec::new();
-            fields.iter().for_each(|(name, value)| put(&mut entry, name, value));
+            for (name, value) in fields {
+                put(&mut entry, name, value);
+            }
             entry
         };
-        let (common, target) = ([("SYSLOG_IDENTIFIER", "sample"), ("RAFTBANK_NODE", "n1")], ("TARGET", module_path!()));
+        let common = [("SYSLOG_IDENTIFIER", "sample"), ("RAFTBANK_NODE", "n1")];
+        let target = ("TARGET", module_path!());
         let fields = [
             ("RAFTBANK_HEIGHT", "7"),
             ("RAFTBANK_HASH", "ab"),
@@ -296,15 +302,28 @@ mod tests {
     #[test]
     fn dropped_entries_are_reported_when_the_journal_recovers() {
         // Nothing drains the queue meanwhile, so this would hang if logging blocked.
-        let log = || (0..10).for_each(|number| tracing::info!("{number}"));
+        let log = || {
+            for number in 0..10 {
+                tracing::info!("{number}");
+            }
+        };
         let (tried, reported) = logged(3, log, |_| true);
         assert_eq!((tried.len(), reported), (3, vec![7]));
         let (tried, reported) = logged(10, log, |count| count == 1 || count == 5);
         assert_eq!((tried.len(), reported), (10, vec![3]));
         // The total size is bounded too.
         let long = "x".repeat(2 * VALUE_BYTES_MAX);
-        let (tried, reported) = logged(2_000, || (0..1_000).for_each(|_| tracing::info!("{long}")), |_| true);
-        assert!(tried.len() < QUEUED_BYTES_MAX / VALUE_BYTES_MAX && tried[0].len() < 2 * VALUE_BYTES_MAX);
+        let (tried, reported) = logged(
+            2_000,
+            || {
+                for _ in 0..1_000 {
+                    tracing::info!("{long}");
+                }
+            },
+            |_| true,
+        );
+        assert!(tried.len() < QUEUED_BYTES_MAX / VALUE_BYTES_MAX);
+        assert!(tried[0].len() < 2 * VALUE_BYTES_MAX);
         assert_eq!(reported, [1_000 - tried.len() as u64]);
     }
 }

@@ -280,7 +280,8 @@ mod tests {
         for file in std::fs::read_dir(dir).unwrap() {
             let path = file.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap();
-            assert!(name.starts_with("sample.") && name.ends_with(".log"), "{name}");
+            assert!(name.starts_with("sample."), "{name}");
+            assert!(name.ends_with(".log"), "{name}");
             text += &std::fs::read_to_string(&path).unwrap();
         }
         text
@@ -289,12 +290,15 @@ mod tests {
     // One test: logging is set up once per process.
     #[test]
     fn lines_reach_the_files_and_follow_a_reload() {
-        let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (info, debug) = (Level::default(), level("debug").unwrap());
+        let first = tempfile::tempdir().unwrap();
+        let second = tempfile::tempdir().unwrap();
+        let info = Level::default();
+        let debug = level("debug").unwrap();
         // The first directory cannot be created, and the second is not writable.
         for dir in ["/proc/none", "/proc"] {
             let Err(failure) = init("sample", &[], info, Path::new(dir), Style::Full) else { panic!("{dir}") };
-            assert!(failure.exit_code() == 2 && failure.to_string().contains("os error"), "{failure}");
+            assert_eq!(failure.exit_code(), 2, "{failure}");
+            assert!(failure.to_string().contains("os error"), "{failure}");
         }
 
         let logging = init("sample", &[], info, first.path(), Style::Full).unwrap();
@@ -310,10 +314,13 @@ mod tests {
         tracing::debug!(target: "raftbankd::node", "five");
         logging.end(0, "stopped");
 
-        let (first, second) = (text(first.path()), text(second.path()));
-        assert!(first.contains("one") && first.contains("four"), "{first}");
+        let first = text(first.path());
+        let second = text(second.path());
+        assert!(first.contains("one"), "{first}");
+        assert!(first.contains("four"), "{first}");
         assert!(["two", "three", "not yet", "five"].iter().all(|word| !first.contains(word)), "{first}");
-        assert!(second.contains("five") && !second.contains("four"), "{second}");
+        assert!(second.contains("five"), "{second}");
+        assert!(!second.contains("four"), "{second}");
     }
 
     #[test]

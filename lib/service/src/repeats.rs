@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn a_repeated_warning_is_logged_once_and_then_counted() {
-        let (repeats, log) = (Repeats::start(), Log::default());
+        let repeats = Repeats::start();
+        let log = Log::default();
         let subscriber = Registry::default().with(log.clone()).with(repeats.clone());
         tracing::subscriber::with_default(subscriber, || {
             for port in 0..30_000 {
@@ -199,7 +200,8 @@ mod tests {
 
     #[test]
     fn info_lines_are_logged_until_they_flood() {
-        let (repeats, log) = (Repeats::start(), Log::default());
+        let repeats = Repeats::start();
+        let log = Log::default();
         tracing::subscriber::with_default(Registry::default().with(log.clone()).with(repeats.clone()), || {
             for term in 0..20_000 {
                 tracing::info!(term, "role changed");
@@ -212,7 +214,8 @@ mod tests {
 
     #[test]
     fn varying_messages_from_one_call_site_are_bounded() {
-        let (repeats, log) = (Repeats::start(), Log::default());
+        let repeats = Repeats::start();
+        let log = Log::default();
         tracing::subscriber::with_default(Registry::default().with(log.clone()).with(repeats.clone()), || {
             for number in 0..1_000 {
                 refused(1, &format!("who is {number}?"));

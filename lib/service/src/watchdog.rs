@@ -71,7 +71,8 @@ mod tests {
         // A tiny interval does not cause a busy loop.
         let mut watchdog = Watchdog::new(Some(Duration::from_micros(1)));
         let start = watchdog.due().expect("watched");
-        assert!(watchdog.is_due(start) && !watchdog.is_due(start + Duration::from_micros(999)));
+        assert!(watchdog.is_due(start));
+        assert!(!watchdog.is_due(start + Duration::from_micros(999)));
     }
 
     #[test]

@@ -174,7 +174,8 @@ mod tests {
         assert!(error.to_string().contains(&other.to_string()), "{error}");
         assert!(error.to_string().contains(&meta().cluster_id.to_string()), "{error}");
         let error = meta().check(dir.path(), &meta().cluster_id, &NodeName::parse("n2").unwrap()).unwrap_err();
-        assert!(error.to_string().contains("node id n1") && error.to_string().contains("n2"), "{error}");
+        assert!(error.to_string().contains("node id n1"), "{error}");
+        assert!(error.to_string().contains("n2"), "{error}");
         meta().check(dir.path(), &meta().cluster_id, &meta().node).unwrap();
     }
 }

@@ -88,7 +88,9 @@ fn content(record: &Record) -> (u8, Cow<'_, [u8]>) {
     for ids in [&members.voters, &members.learners] {
         // Consensus limits their number.
         bytes.push(ids.len() as u8);
-        ids.iter().for_each(|id| bytes.extend_from_slice(&id.0.to_be_bytes()));
+        for id in ids {
+            bytes.extend_from_slice(&id.0.to_be_bytes());
+        }
     }
     bytes.extend_from_slice(entry);
     (CHANGE, Cow::Owned(bytes))

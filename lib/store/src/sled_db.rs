@@ -390,7 +390,9 @@ mod tests {
         let sled_dir = base.path().join("sled");
         {
             let mut database = SledDb::open(&sled_dir, base.path()).unwrap();
-            (0..100_u8).for_each(|number| database.insert(&[b'k', number], vec![number]).unwrap());
+            for number in 0..100_u8 {
+                database.insert(&[b'k', number], vec![number]).unwrap();
+            }
             database.remove(b"k\x07").unwrap();
             assert!(database.dirty);
             database.sync().unwrap();

@@ -30,7 +30,9 @@ fn copy(chain: &ModelLog) -> TempDir {
     while reader.compress_next(&mut |_| true).unwrap() {}
     drop((store, reader));
     let copy = aged::temporary();
-    ["ranges", "index"].iter().for_each(|name| common::copy_tree(&dir.path().join(name), &copy.path().join(name)));
+    for name in &["ranges", "index"] {
+        common::copy_tree(&dir.path().join(name), &copy.path().join(name));
+    }
     copy
 }
 
@@ -84,7 +86,8 @@ fn adopted_directory_has_the_committed_records_and_leaves_the_copy_alone() {
         let adopted = adopt(dir.path(), donor).unwrap().unwrap();
         assert_eq!(entry(dir.path(), "ranges", 0).join("db.lz4").metadata().unwrap().nlink(), links);
         let last = assert_is_new_member(dir.path(), &chain);
-        assert!(adopted.height <= donor.height_max && (links == 1 || last == LAST - 1), "{adopted:?}");
+        assert!(adopted.height <= donor.height_max, "{adopted:?}");
+        assert!(links == 1 || last == LAST - 1, "{adopted:?}");
         aged::run(dir.path(), SMALL, &chain, LAST, drop).unwrap();
         aged::assert_recovers(dir.path(), &chain, LAST, "after further records");
     }
@@ -102,7 +105,9 @@ fn bad_copy_is_refused_by_name() {
     };
     let remove_from = |first: &Path| {
         let later = aged::list(first.parent().unwrap()).into_iter().filter(|path| path.is_dir() && **path >= *first);
-        later.for_each(|path| remove(&path));
+        for path in later {
+            remove(&path);
+        }
     };
     let swap_last_range = |first: &Path| {
         let last = aged::list(first.parent().unwrap()).pop().unwrap();
@@ -137,7 +142,8 @@ fn bad_copy_is_refused_by_name() {
             matches!(&result, Err(AdoptionError::Damaged(why)) if why.contains(&expected)),
             "{expected}: {result:?}"
         );
-        assert!(SledStore::is_vacant(dir.path()).unwrap() && common::snapshot(copy.path()) == before, "{expected}");
+        assert!(SledStore::is_vacant(dir.path()).unwrap(), "{expected}");
+        assert!(common::snapshot(copy.path()) == before, "{expected}");
     }
     let other = Meta { cluster_id: Hash::ZERO, ..common::meta() };
     let result = SledStore::adopt(aged::temporary().path(), &other, donor(intact.path()), LIMITS, &mut |_, _, _| true);
@@ -158,7 +164,9 @@ fn alter_note(dir: &Path, height: u64, alter: fn(&mut Note)) {
     notes.insert(height, raftbank_codec::encode(&note));
     let empty = Inventory::of_complete(&dir.join("index"), owner).unwrap();
     let mut indexer = Indexer::open(empty, Limits::default().index, &mut drop).unwrap();
-    (0..=view.height()).for_each(|height| indexer.push(&view.block(height).unwrap(), notes.remove(&height)).unwrap());
+    for height in 0..=view.height() {
+        indexer.push(&view.block(height).unwrap(), notes.remove(&height)).unwrap();
+    }
     indexer.flush().unwrap();
 }
 
@@ -166,7 +174,11 @@ fn alter_note(dir: &Path, height: u64, alter: fn(&mut Note)) {
 fn wrong_term_is_refused_and_other_wrong_notes_fail_the_verification() {
     let intact = copy(&aged::chain(LAST));
     let copy = aged::copy_of(intact.path());
-    alter_note(copy.path(), 1, |note| note.1.iter_mut().for_each(|(_, term)| *term += 1));
+    alter_note(copy.path(), 1, |note| {
+        for (_, term) in &mut note.1 {
+            *term += 1;
+        }
+    });
     let error = adopt(aged::temporary().path(), donor(copy.path())).unwrap_err();
     assert!(error.to_string().contains("wrong term for block 1"), "{error}");
 
@@ -174,7 +186,8 @@ fn wrong_term_is_refused_and_other_wrong_notes_fail_the_verification() {
     let dir = aged::temporary();
     adopt(dir.path(), donor(intact.path())).unwrap();
     let error = aged::stored(&aged::open(dir.path()).unwrap().1).unwrap_err();
-    assert!(is_index_corrupt(&error) && error.to_string().contains("disagree on record 5"), "{error}");
+    assert!(is_index_corrupt(&error), "{error}");
+    assert!(error.to_string().contains("disagree on record 5"), "{error}");
     assert!(aged::open(dir.path()).unwrap().1.records(5, 0).unwrap()[0].members.is_some(), "the start rebuilds it");
 }
 
@@ -204,8 +217,9 @@ fn crash_at_any_step_of_an_adoption_leaves_all_or_nothing() {
     });
     adopt(dir.path(), donor(copy.path())).unwrap();
     drop(watch);
-    let cases = Vec::from_iter(receiver.try_iter());
-    assert!(cases.len() > 3 && cases[cases.len() - 1].0);
+    let cases: Vec<_> = receiver.try_iter().collect();
+    assert!(cases.len() > 3);
+    assert!(cases[cases.len() - 1].0);
     for (is_committed, image) in cases {
         let left = aged::temporary();
         image.restore(left.path());

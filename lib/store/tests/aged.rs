@@ -141,7 +141,8 @@ pub fn assert_contains(chain: &ModelLog, acknowledged: Index, reader: &SledReade
     let last = opened.durable.last_index;
     let hard = opened.durable.hard;
     assert!(last >= acknowledged, "record {acknowledged} was acknowledged, but the log ends at {last}");
-    assert!(hard.term >= chain.record(last).term && hard.vote == Some(NodeId(2)), "{hard:?}");
+    assert!(hard.term >= chain.record(last).term, "{hard:?}");
+    assert!(hard.vote == Some(NodeId(2)), "{hard:?}");
     assert_eq!(opened.peers.get(&NodeId(3)), Some(&77));
     assert!(reader.records(0, usize::MAX).unwrap() == chain.records(0)[..=last as usize], "records differ");
     let state = chain.state_at(opened.applied);

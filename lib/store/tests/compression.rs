@@ -58,7 +58,8 @@ fn every_reader_gets_the_same_records_from_compressed_ranges() {
     let dir = finalized(&chain, TWO_RANGES);
     let (store, reader, _) = aged::open(dir.path()).unwrap();
     let (ranges, before) = reader.log_usage();
-    assert!(ranges >= 2 && !reader.compress_next(&mut |_| false).unwrap());
+    assert!(ranges >= 2);
+    assert!(!reader.compress_next(&mut |_| false).unwrap());
     assert_eq!(forms(dir.path()), ["db"], "a stop leaves nothing behind");
 
     // Verification has begun with the ranges as they were.
@@ -112,8 +113,9 @@ fn crash_at_any_step_of_compressing_loses_nothing() {
     });
     assert!(reader.compress_next(&mut |_| true).unwrap());
     drop(watch);
-    let cases = Vec::from_iter(receiver.try_iter());
-    assert!(cases.iter().any(|(case, _)| case.contains("Remove")) && cases.len() >= 24, "{}", cases.len());
+    let cases: Vec<_> = receiver.try_iter().collect();
+    assert!(cases.iter().any(|(case, _)| case.contains("Remove")), "{}", cases.len());
+    assert!(cases.len() >= 24, "{}", cases.len());
     // The last ones are around the commit.
     for (case, image) in cases.iter().rev().take(common::rounds(9, 1_000) as usize) {
         let left = aged::copy_of(stopped.path());
@@ -145,12 +147,14 @@ fn disk_failure_at_any_step_of_compressing_loses_nothing() {
         let result = reader.compress_next(&mut |_| true);
         drop(watch);
         let Ok(step) = receiver.try_recv() else {
-            assert!(result.unwrap() && nth > 10, "{nth} steps");
+            assert!(result.unwrap(), "{nth} steps");
+            assert!(nth > 10, "{nth} steps");
             break;
         };
         let case = format!("{errno} at {step:?}: {result:?}");
         assert_eq!(result.map_err(|error| error.exit_code()), Err(7), "{case}");
-        assert!(reader.scrub(&mut |_| true).is_ok() && aged::stored(&reader).unwrap() == chain.records(0), "{case}");
+        assert!(reader.scrub(&mut |_| true).is_ok(), "{case}");
+        assert!(aged::stored(&reader).unwrap() == chain.records(0), "{case}");
         drop((store, reader));
         assert_resumes(dir.path(), &chain, &case);
     }

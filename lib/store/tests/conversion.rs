@@ -16,10 +16,8 @@ fn old_log_becomes_the_first_range() {
     let mentions_conversion = |note: &String| note.contains("converted");
     let copy = SledStore::open_copy(dir.path()).unwrap();
     aged::assert_contains(&chain, 20, &copy.reader, &copy.opened);
-    assert!(
-        format_of(dir.path()) == 7 && !copy.opened.notes.iter().any(mentions_conversion),
-        "reading converts nothing"
-    );
+    assert_eq!(format_of(dir.path()), 7, "reading converts nothing");
+    assert!(!copy.opened.notes.iter().any(mentions_conversion), "reading converts nothing");
 
     assert!(aged::assert_recovers(dir.path(), &chain, 20, "converting").notes.iter().any(mentions_conversion));
     assert_eq!((format_of(dir.path()), aged::list(&dir.path().join("ranges")).len()), (FORMAT_UNBLINDED, 1));
@@ -45,7 +43,8 @@ fn conversion_without_enough_space_changes_nothing() {
     });
     let error = aged::open(dir.path()).map(drop).unwrap_err();
     drop(watch);
-    assert!(error.exit_code() == 7 && error.to_string().contains("MiB of free space"), "{error}");
+    assert_eq!(error.exit_code(), 7, "{error}");
+    assert!(error.to_string().contains("MiB of free space"), "{error}");
     log.set_len(length).unwrap();
     assert!(common::snapshot(dir.path()) == before);
     aged::assert_recovers(dir.path(), &chain, 20, "with room");

@@ -53,7 +53,10 @@ fn unknown_feature_level_is_reported_as_newer() {
         SledStore::renumber(base.path(), 5).unwrap();
         assert_eq!(format_of(base.path()), format, "a release is locked out only by a level that it lacks");
         match SledStore::open(base.path(), &common::expected()) {
-            Ok((_, _, opened)) => assert!(opened.state.level() == level && level <= LEVEL_MAX),
+            Ok((_, _, opened)) => {
+                assert!(opened.state.level() == level);
+                assert!(level <= LEVEL_MAX);
+            }
             Err(error) => {
                 assert_eq!((error.exit_code(), level), (2, LEVEL_MAX + 1), "{error}");
                 assert!(error.to_string().contains("written by a newer version"), "{error}");

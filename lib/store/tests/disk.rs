@@ -38,7 +38,9 @@ impl Image {
                 Some(contents) => {
                     let file = File::create(dir.join(path)).unwrap();
                     file.set_len(contents.length).unwrap();
-                    contents.pages.iter().for_each(|(offset, page)| file.write_all_at(page, *offset).unwrap());
+                    for (offset, page) in &contents.pages {
+                        file.write_all_at(page, *offset).unwrap();
+                    }
                 }
                 None => fs::create_dir(dir.join(path)).unwrap(),
             }
@@ -90,7 +92,9 @@ impl Disk {
     pub fn new(root: &Path) -> Self {
         let mut disk = Self { root: root.to_owned(), files: HashMap::new(), dirs: HashMap::new() };
         disk.sync(Path::new(""));
-        disk.image(Crash::Kill).0.iter().for_each(|(path, _)| disk.sync(path));
+        for (path, _) in &disk.image(Crash::Kill).0 {
+            disk.sync(path);
+        }
         disk
     }
 

@@ -195,7 +195,9 @@ fn unreadable_new_index_is_not_log_corruption() {
     let watch = syscalls::watch(dir.path(), move |op, path| {
         if op == Op::Create && path.starts_with("index") && path.ends_with("seal") {
             let tables = aged::list(&root.join(path).with_file_name("tree/tables"));
-            tables.iter().for_each(|table| fs::write(table, vec![0; 4_096]).unwrap());
+            for table in &tables {
+                fs::write(table, vec![0; 4_096]).unwrap();
+            }
         }
         Ok(())
     });

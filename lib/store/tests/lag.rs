@@ -21,11 +21,14 @@ fn lagging_indexer_is_reported_and_delays_only_unindexed_records() {
         }
         Ok(())
     });
-    (2..=last).for_each(|index| aged::append(&mut store, &chain, index - 2, index).unwrap());
+    for index in 2..=last {
+        aged::append(&mut store, &chain, index - 2, index).unwrap();
+    }
     blocked.recv().unwrap();
 
     let ready = reader.ready_records(0, usize::MAX).unwrap();
-    assert!((2..10).contains(&ready.len()) && ready == chain.records(0)[..ready.len()], "{}", ready.len());
+    assert!((2..10).contains(&ready.len()), "{}", ready.len());
+    assert!(ready == chain.records(0)[..ready.len()], "{}", ready.len());
     assert!(reader.ready_records(ready.len() as u64, usize::MAX).unwrap().is_empty());
     assert!(reader.ready_records(last, usize::MAX).unwrap() == chain.records(last), "the active range needs no index");
     assert_eq!(reader.index().lag().unwrap().blocks, reader.applied().1 - 1 - reader.index().view().height());

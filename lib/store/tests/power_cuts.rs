@@ -36,7 +36,10 @@ fn rollback_below_the_watermark_is_detected() {
         disk.crash(|_| 0);
         disk.roll_back(backup);
         match disk.open(&common::expected()) {
-            Err(error) => assert!(is_detected && error.exit_code() == 6, "{error}"),
+            Err(error) => {
+                assert!(is_detected, "{error}");
+                assert_eq!(error.exit_code(), 6, "{error}");
+            }
             Ok(_) => assert!(!is_detected, "term {term}, watermark synced: {syncs_watermark}"),
         };
     }
@@ -73,7 +76,8 @@ fn power_cut_keeps_synced_writes_and_a_prefix_of_the_rest() {
         drop((store, reader));
         let (_store, reader, opened) = disk.open(&common::expected()).unwrap();
         let last = opened.durable.last_index;
-        assert!(last >= synced && last <= chain.last_index());
+        assert!(last >= synced);
+        assert!(last <= chain.last_index());
         if last > synced && lost > 0 {
             kept_some += 1;
         }
@@ -86,7 +90,8 @@ fn power_cut_keeps_synced_writes_and_a_prefix_of_the_rest() {
         disk.crash(|_| 0);
         assert_eq!(disk.open(&common::expected()).unwrap().2.durable.last_index, last);
     }
-    assert!(lost_total > 0 && kept_some > 0, "{lost_total} {kept_some}");
+    assert!(lost_total > 0, "{lost_total} {kept_some}");
+    assert!(kept_some > 0, "{lost_total} {kept_some}");
 }
 
 #[test]
@@ -135,7 +140,10 @@ fn stale_incarnation_table_is_detected() {
         assert_eq!(disk.has_newer_incarnations_than(&older), known);
         disk.roll_back_incarnations(&older);
         match disk.open(&common::expected()) {
-            Err(error) => assert!(known && error.exit_code() == 6, "{error}"),
+            Err(error) => {
+                assert!(known, "{error}");
+                assert_eq!(error.exit_code(), 6, "{error}");
+            }
             Ok(_) => assert!(!known),
         };
     }

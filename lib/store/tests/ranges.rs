@@ -47,7 +47,8 @@ fn all_readers_agree_across_ranges() {
     assert!(common::snapshot(dir.path()) == before);
 
     let (_store, reader, _) = aged::open(dir.path()).unwrap();
-    assert!(reader.scrub(&mut |_| true).unwrap() == Some(0) && reader.audit(&mut || true).unwrap());
+    assert_eq!(reader.scrub(&mut |_| true).unwrap(), Some(0));
+    assert!(reader.audit(&mut || true).unwrap());
     for (from, bytes_max) in (0..=LAST).flat_map(|from| [0, 700, 3_000].map(|bytes_max| (from, bytes_max))) {
         let mut expected = chain.records(from);
         let mut bytes = 0;
@@ -75,7 +76,7 @@ fn reading_a_sealed_range_writes_no_copy_of_it_to_the_disk() {
     });
     assert_eq!(aged::stored(&reader).unwrap(), chain.records(0));
     drop(watch);
-    let written = Vec::from_iter(written.try_iter());
+    let written: Vec<_> = written.try_iter().collect();
     assert!(written.iter().any(|path| path.ends_with("conf")), "no range was copied");
     assert_eq!(written.iter().find(|path| path.ends_with("db")), None);
 }
@@ -176,7 +177,9 @@ fn old_active_range_is_rejected_even_with_its_watermark() {
     for names in [&["sled"][..], &["sled", "mark"], &["sled", "mark", "index"]] {
         let dir = aged::copy_of(newer.path());
         let older = aged::copy_of(older.path());
-        names.iter().for_each(|name| swap(&dir.path().join(name), &older.path().join(name)));
+        for name in names {
+            swap(&dir.path().join(name), &older.path().join(name));
+        }
         assert_corrupt(dir.path(), &format!("{names:?}"));
     }
 }

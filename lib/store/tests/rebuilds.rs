@@ -16,7 +16,9 @@ fn deleted_older_newer_or_foreign_index_is_rebuilt() {
     SledStore::create(foreign.path(), &Meta { incarnation: 43, ..common::meta() }, &common::genesis()).unwrap();
     aged::run(foreign.path(), SMALL, &chain, LAST, drop).unwrap();
     let mut fork = ModelLog::new();
-    (0..10).for_each(|_| drop(fork.small_block(1)));
+    for _ in 0..10 {
+        drop(fork.small_block(1));
+    }
     for (case, other) in [
         ("deleted", None),
         ("older", Some(aged::directory(SMALL, &chain, 9))),
@@ -46,7 +48,11 @@ fn missing_or_corrupt_index_file_is_rebuilt() {
         match number % 3 {
             0 => bytes.clear(),
             1 => bytes.truncate(bytes.len() / 2),
-            _ => bytes.iter_mut().for_each(|byte| *byte ^= 1),
+            _ => {
+                for byte in &mut bytes {
+                    *byte ^= 1;
+                }
+            }
         }
         fs::remove_file(dir.path().join(name)).unwrap();
         if !bytes.is_empty() {

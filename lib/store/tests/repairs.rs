@@ -60,7 +60,8 @@ fn assert_heals(dir: &Path, chain: &ModelLog, last: Index, case: &str) {
     let (store, reader, opened) = aged::open(dir).unwrap_or_else(|error| panic!("{case}: {error}"));
     aged::assert_contains(chain, last, &reader, &opened);
     repair_all(&reader).unwrap_or_else(|error| panic!("{case}: {error}"));
-    assert!(reader.damage().is_empty() && reader.repairs().is_some(), "{case}");
+    assert!(reader.damage().is_empty(), "{case}");
+    assert!(reader.repairs().is_some(), "{case}");
     drop((store, reader));
     fs::remove_dir_all(dir.join("index")).unwrap();
     aged::assert_recovers(dir, chain, last, case);
@@ -175,10 +176,13 @@ fn rebuild_deletes_no_index_file_while_a_range_is_damaged() {
     let dir = directory(&aged::chain(LAST), LAST);
     let index = dir.path().join("index");
     flip(&ranges(dir.path()).last().unwrap().join("db"));
-    aged::list(&index).iter().filter(|path| path.is_dir()).for_each(|segment| halve(&segment.join("seal")));
+    for segment in aged::list(&index).iter().filter(|path| path.is_dir()) {
+        halve(&segment.join("seal"));
+    }
     let before = common::snapshot(&index);
     let error = aged::open(dir.path()).map(drop).unwrap_err();
-    assert!(error.exit_code() == 6 && error.to_string().contains("the index cannot replace it"), "{error}");
+    assert_eq!(error.exit_code(), 6, "{error}");
+    assert!(error.to_string().contains("the index cannot replace it"), "{error}");
     assert!(common::snapshot(&index) == before, "the index has changed");
 }
 
@@ -196,7 +200,8 @@ fn index_that_does_not_lead_into_the_log_repairs_nothing() {
     flip(&ranges(dir.path())[0].join("db"));
     let (_store, reader, _) = aged::open(dir.path()).unwrap();
     let error = repair_all(&reader).unwrap_err();
-    assert!(error.exit_code() == 6 && error.to_string().contains("do not lead to record"), "{error}");
+    assert_eq!(error.exit_code(), 6, "{error}");
+    assert!(error.to_string().contains("do not lead to record"), "{error}");
     assert_eq!(reader.repairs(), None);
 }
 
@@ -250,7 +255,7 @@ fn crash_or_power_cut_at_any_step_of_a_repair_loses_nothing() {
     });
     assert_eq!(repair_all(&reader).unwrap(), 1);
     drop(watch);
-    let cases = Vec::from_iter(receiver.try_iter());
+    let cases: Vec<_> = receiver.try_iter().collect();
     assert!(cases.len() >= 6, "{}", cases.len());
     for (case, image) in cases {
         let left = aged::temporary();

@@ -36,11 +36,14 @@ fn assert_recovered(chain: &ModelLog, applied: Index, reader: &SledReader, opene
     assert_eq!(opened.durable.tail, chain.records(applied + 1));
     let state = chain.state_at(applied);
     assert_eq!((opened.state.tip(), opened.state.log()), (state.tip(), state.log()));
-    assert!(opened.state.accounts().eq(state.accounts()) && opened.state.values().eq(state.values()));
-    assert!(opened.state.pendings() == state.pendings() && opened.state.ids() == state.ids());
+    assert!(opened.state.accounts().eq(state.accounts()));
+    assert!(opened.state.values().eq(state.values()));
+    assert!(opened.state.pendings() == state.pendings());
+    assert!(opened.state.ids() == state.ids());
     let tip = state.tip().height;
     assert_eq!(reader.applied(), (applied, tip + 1));
-    assert!(reader.block(tip).unwrap().is_some() && reader.block(tip + 1).unwrap().is_none());
+    assert!(reader.block(tip).unwrap().is_some());
+    assert!(reader.block(tip + 1).unwrap().is_none());
 }
 
 #[test]

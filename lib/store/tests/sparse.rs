@@ -49,6 +49,8 @@ pub fn copy(from: &Path, to: &Path) {
     let target = File::create(to).unwrap();
     let metadata = source.metadata().unwrap();
     target.set_len(metadata.len()).unwrap();
-    extents(&source).iter().for_each(|(offset, bytes)| target.write_all_at(bytes, *offset).unwrap());
+    for (offset, bytes) in &extents(&source) {
+        target.write_all_at(bytes, *offset).unwrap();
+    }
     target.set_permissions(metadata.permissions()).unwrap();
 }

@@ -21,7 +21,8 @@ pub const HEAD_BYTES: usize = 9;
 /// Splits a client's frame into id, kind and body.
 pub fn parse_request(bytes: &[u8]) -> Option<(u64, u8, &[u8])> {
     let (head, body) = bytes.split_first_chunk::<HEAD_BYTES>()?;
-    let (id, kind) = (u64::from_be_bytes(*head.first_chunk()?), head[8]);
+    let id = u64::from_be_bytes(*head.first_chunk()?);
+    let kind = head[8];
     let known = matches!(kind, KIND_REQUEST | KIND_STREAM) || (kind == KIND_CANCEL && body.is_empty());
     (known && id != CONNECTION_ID).then_some((id, kind, body))
 }

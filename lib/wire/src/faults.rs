@@ -77,7 +77,9 @@ impl Faults {
         let Some((mut groups, heals_in_ms)) = found else {
             return PartitionReply { groups: vec![members.to_vec()], heals_in_ms: None, not_at: Vec::new() };
         };
-        groups.iter_mut().for_each(|group| group.retain(|name| members.contains(name)));
+        for group in &mut groups {
+            group.retain(|name| members.contains(name));
+        }
         // Members that joined after the partition was set form a group of their own.
         let named = groups.concat();
         groups.push(members.iter().filter(|name| !named.contains(name)).cloned().collect());
@@ -99,8 +101,14 @@ impl Faults {
             match kind {
                 FaultKind::Partition(_) => {}
                 FaultKind::Cut { from, to } => reply.cuts.push(LinkCut { from, to, heals_in_ms: ends_in_ms }),
-                FaultKind::Delay(min, max) => (reply.delay_ms, reply.delay_ends_in_ms) = ((min, max), ends_in_ms),
-                FaultKind::Loss(percent) => (reply.loss_percent, reply.loss_ends_in_ms) = (percent, ends_in_ms),
+                FaultKind::Delay(min, max) => {
+                    reply.delay_ms = (min, max);
+                    reply.delay_ends_in_ms = ends_in_ms;
+                }
+                FaultKind::Loss(percent) => {
+                    reply.loss_percent = percent;
+                    reply.loss_ends_in_ms = ends_in_ms;
+                }
             }
         }
         reply.cuts.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
@@ -129,6 +137,7 @@ mod tests {
         assert_eq!(later.set, [loss(None), loss(Some(60))]);
         let over = faults.clone().after(Duration::from_millis(100));
         assert_eq!(over.set, [loss(None)]);
-        assert!(over.is_same(&faults) && !Faults::default().is_same(&faults));
+        assert!(over.is_same(&faults));
+        assert!(!Faults::default().is_same(&faults));
     }
 }

@@ -126,7 +126,8 @@ where
     R: AsyncRead + Unpin,
 {
     if let Some(frame) = buffered(reader.buffer(), max) {
-        let (body, bytes) = (frame.to_vec(), LENGTH_BYTES + frame.len());
+        let body = frame.to_vec();
+        let bytes = LENGTH_BYTES + frame.len();
         reader.consume(bytes);
         return Ok(body);
     }
@@ -146,7 +147,9 @@ where
     R: AsyncRead + Unpin,
 {
     if let Some((tag, body)) = buffered(reader.buffer(), max).and_then(|frame| frame.split_first_chunk()) {
-        let (tag, body, bytes) = (u16::from_be_bytes(*tag), body.to_vec(), LENGTH_BYTES + TAG_BYTES + body.len());
+        let tag = u16::from_be_bytes(*tag);
+        let body = body.to_vec();
+        let bytes = LENGTH_BYTES + TAG_BYTES + body.len();
         reader.consume(bytes);
         return Ok((tag, body));
     }
@@ -459,7 +462,8 @@ mod tests {
         assert!(!ticket.withdraw());
         let ticket = Ticket::default();
         let frame = Frame::plain(Vec::new()).with_ticket(ticket.clone());
-        assert!(ticket.withdraw() && ticket.withdraw());
+        assert!(ticket.withdraw());
+        assert!(ticket.withdraw());
         assert!(!frame.mark_written());
     }
 }

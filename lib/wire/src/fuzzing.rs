@@ -64,7 +64,9 @@ pub fn respell_server_hello(bytes: &[u8]) -> Option<Vec<u8>> {
 
 /// Samples of a client's first frame and its two possible responses.
 pub fn handshakes() -> [Vec<u8>; 3] {
-    let (code, message, software) = ("c".to_owned(), "m".to_owned(), "s".to_owned());
+    let code = "c".to_owned();
+    let message = "m".to_owned();
+    let software = "s".to_owned();
     let api = |answer| spell(&answer);
     [
         spell(&ClientHello { software: software.clone(), daemon: Daemon::Node }),

@@ -95,7 +95,9 @@ impl Paths {
             lossy: BTreeMap::new(),
             copies: Copies::default(),
         };
-        configs.into_iter().for_each(|config| paths.add(config));
+        for config in configs {
+            paths.add(config);
+        }
         (paths, receiver)
     }
 
@@ -114,7 +116,9 @@ impl Paths {
 
     /// Ends the link to an address. Its queued events are ignored.
     pub fn remove(&mut self, address: &str) {
-        self.link_to(address).into_iter().for_each(LinkSender::stop);
+        if let Some(link) = self.link_to(address) {
+            link.stop();
+        }
         self.relays.retain(|_, relay| relay.connection.address != address);
         self.report_other_relays();
     }
@@ -188,12 +192,15 @@ impl Paths {
         Some(match event {
             LinkEvent::Frame { from, payload } => PathEvent::Frame { from, relay: index, payload },
             LinkEvent::Connected => {
-                (relay.connection.connected, relay.connection.refused, relay.faults) = (true, None, 0);
+                relay.connection.connected = true;
+                relay.connection.refused = None;
+                relay.faults = 0;
                 self.report_other_relays();
                 PathEvent::Relays
             }
             LinkEvent::Disconnected => {
-                (relay.connection.connected, relay.connection.refused) = (false, None);
+                relay.connection.connected = false;
+                relay.connection.refused = None;
                 relay.members.clear();
                 self.report_other_relays();
                 PathEvent::Relays
@@ -298,7 +305,9 @@ impl Paths {
     pub fn set_members(&self, roster: Roster) {
         self.introduction().set_members(roster.clone());
         let members = Control::Members(roster);
-        self.relays.values().for_each(|relay| relay.link.send_control(&members));
+        for relay in self.relays.values() {
+            relay.link.send_control(&members);
+        }
     }
 
     /// Tells the relays which members this node has met. The others are told once they have announced their software.
@@ -316,13 +325,17 @@ impl Paths {
     /// Leaves all relays to the genuine member. From now on the links only report the cause.
     pub fn fence(&self, cause: FenceCause) {
         self.introduction().fence(cause);
-        self.relays.values().for_each(|relay| relay.link.reconnect());
+        for relay in self.relays.values() {
+            relay.link.reconnect();
+        }
     }
 
     /// A relay that has announced its software skips a frame that it does not know.
     fn send_to_announced(&self, control: &Control) {
         let links = self.relays.values().map(|relay| &relay.link);
-        links.filter(|link| link.software().is_some()).for_each(|link| link.send_control(control));
+        for link in links.filter(|link| link.software().is_some()) {
+            link.send_control(control);
+        }
     }
 
     /// Passes one relay's faults on to the others, because they apply to every path.
@@ -330,7 +343,9 @@ impl Paths {
         if self.relays[&from].is_trusted && self.introduction().adopt_faults(faults) {
             let faults = Control::Faults(faults.clone());
             let others = self.relays.iter().filter(|(index, _)| **index != from);
-            others.for_each(|(_, relay)| relay.link.send_control(&faults));
+            for (_, relay) in others {
+                relay.link.send_control(&faults);
+            }
         }
         self.report_other_relays();
     }
@@ -439,7 +454,9 @@ mod tests {
         let at = |ms| begun + Duration::from_millis(ms);
         paths.send_small(2, vec![0; 9], at(0));
         assert_eq!((sent(&queues), paths.copies_due()), ([1, 1], None), "the first frame races");
-        (1..4).for_each(|ms| paths.send_small(2, vec![0; 9], at(ms)));
+        for ms in 1..4 {
+            paths.send_small(2, vec![0; 9], at(ms));
+        }
         paths.send_copies(at(5));
         assert_eq!((sent(&queues), paths.copies_due()), ([0, 3], Some(at(6))));
         paths.send_copies(at(6));

@@ -240,7 +240,8 @@ impl Queue {
     /// Moves the next frames into `batch`. Returns true if the queue is closed and empty.
     fn take(&self, batch: &mut Vec<Frame>) -> bool {
         let mut inner = self.lock();
-        let (before, mut bytes) = (inner.frames.len(), 0);
+        let before = inner.frames.len();
+        let mut bytes = 0;
         while let Some(frame) = inner.frames.front() {
             if batch.len() == BATCH_FRAMES_MAX || (bytes > 0 && bytes + frame.wire_bytes() > BATCH_BYTES_MAX) {
                 break;
@@ -318,7 +319,9 @@ async fn write_batch<W: AsyncWrite + Unpin>(writer: &mut W, batch: &[Frame], sta
     let bytes: usize = batch.iter().map(Frame::wire_bytes).sum();
     if bytes <= COPIED_BYTES_MAX {
         let mut whole = Vec::with_capacity(bytes);
-        batch.iter().flat_map(Frame::slices).for_each(|slice| whole.extend_from_slice(&slice));
+        for slice in batch.iter().flat_map(Frame::slices) {
+            whole.extend_from_slice(&slice);
+        }
         let mut left = &whole[..];
         while !left.is_empty() {
             let written = timeout(stall, writer.write(left)).await.map_err(|_| stalled(stall))??;

@@ -141,7 +141,8 @@ mod tests {
     #[tokio::test]
     async fn large_write_waits_for_room_and_arrives_intact() {
         let (near, far) = UnixStream::pair().unwrap();
-        let ((mut reader, _far_writer), (_near_reader, mut writer)) = (split(far).unwrap(), split(near).unwrap());
+        let (mut reader, _far_writer) = split(far).unwrap();
+        let (_near_reader, mut writer) = split(near).unwrap();
         let sent: Vec<u8> = (0..8_000_000_u32).map(|n| (n * 7 % 251) as u8).collect();
         let whole = sent.clone();
         let writing = tokio::spawn(async move {
@@ -163,7 +164,8 @@ mod tests {
     #[tokio::test]
     async fn request_response_loop_loses_no_wakeup() {
         let (near, far) = UnixStream::pair().unwrap();
-        let ((mut reader, mut writer), (mut far_reader, mut far_writer)) = (split(near).unwrap(), split(far).unwrap());
+        let (mut reader, mut writer) = split(near).unwrap();
+        let (mut far_reader, mut far_writer) = split(far).unwrap();
         let echo = tokio::spawn(async move {
             let mut bytes = [0; 100];
             loop {

@@ -38,7 +38,8 @@ impl UserNames {
         if in_progress.len() >= LOOKUPS_MAX {
             return None;
         }
-        let (names, (result, lookup)) = (Arc::clone(self), watch::channel(None));
+        let names = Arc::clone(self);
+        let (result, lookup) = watch::channel(None);
         let look_up = move || {
             let name = (names.name_of)(uid);
             names.in_progress().remove(&uid);
@@ -97,7 +98,8 @@ mod tests {
     async fn name_is_cached_per_connection() {
         static LOOKUPS: AtomicU32 = AtomicU32::new(0);
         let names = UserNames::new(|_| format!("user{}", LOOKUPS.fetch_add(1, Ordering::Relaxed)));
-        let (mut first, mut second) = (User::new(Arc::clone(&names), 7), User::new(names, 7));
+        let mut first = User::new(Arc::clone(&names), 7);
+        let mut second = User::new(names, 7);
         assert_eq!(first.name(LONG).await.as_deref(), Some("user0"));
         assert_eq!(second.name(LONG).await.as_deref(), Some("user1"));
         assert_eq!(first.name(LONG).await.as_deref(), Some("user0"));

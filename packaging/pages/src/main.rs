@@ -65,7 +65,8 @@ fn manual(dir: &Path, section: &str, command: &Command) -> Result<()> {
 fn pages(dir: &Path, section: &str, command: &Command) -> Result<()> {
     // After `build`, a verb's display name holds the whole path: bankctl-dev-up.
     let name = command.get_display_name().unwrap_or_else(|| command.get_name());
-    let (parents, page) = (name.strip_suffix(command.get_name()).unwrap_or_default(), page(section, command)?);
+    let parents = name.strip_suffix(command.get_name()).unwrap_or_default();
+    let page = page(section, command)?;
     for word in command.get_name_and_visible_aliases() {
         write(&dir.join(format!("{parents}{word}.{section}")), &page)?;
     }
@@ -80,7 +81,7 @@ fn page(section: &str, command: &Command) -> Result<Vec<u8>> {
     man.render_name_section(&mut page)?;
     man.render_synopsis_section(&mut page)?;
     man.render_description_section(&mut page)?;
-    let aliases = Vec::from_iter(command.get_visible_aliases());
+    let aliases: Vec<_> = command.get_visible_aliases().collect();
     if !aliases.is_empty() {
         sections(&format!("Aliases:\n{}", aliases.join(", "))).to_writer(&mut page)?;
     }
@@ -148,15 +149,18 @@ mod tests {
         assert!(read("man/raftbank-relayd.8").contains("check\\-config"));
         assert!(read("man/raftbank-httpd-token-add.8").contains("ROLE"));
         let page = read("man/bankctl-transfer.1");
-        assert!(page.contains(".SH EXAMPLES\n.nf\n") && page.contains("\\-\\-batch payments.csv"), "{page}");
+        assert!(page.contains(".SH EXAMPLES\n.nf\n"), "{page}");
+        assert!(page.contains("\\-\\-batch payments.csv"), "{page}");
         for file in ["bash/bankctl", "zsh/_bankctl", "fish/bankctl.fish"] {
-            assert!(read(file).contains("transfer") && read(file).contains("memo"), "{file}");
+            assert!(read(file).contains("transfer"), "{file}");
+            assert!(read(file).contains("memo"), "{file}");
             for word in ["holds", "deposit", "withdraw", "search"] {
                 assert!(read(file).contains(word), "{file}: {word}");
             }
         }
         assert!(read("man/bankctl-capture.1").contains(".SH ALIASES\n.nf\npost\n"));
-        assert!(read("man/bankctl.1").contains("GETTING STARTED") && read("man/bankctl-hold.1").contains("expires"));
+        assert!(read("man/bankctl.1").contains("GETTING STARTED"));
+        assert!(read("man/bankctl-hold.1").contains("expires"));
         assert!(read("bash/raftbankd").contains("--join"));
     }
 }

@@ -46,7 +46,7 @@ fn leaked(name: &str) -> &'static str {
 }
 
 fn parse(program: &Command, path: &[&str], rest: &[&str]) -> Result<ArgMatches, Error> {
-    let words = Vec::from_iter(path.iter().chain(rest).map(OsString::from));
+    let words: Vec<_> = path.iter().chain(rest).map(OsString::from).collect();
     let all = raftbank_args::matches(program.clone(), &words, |_, _| false)?;
     Ok(path[1..].iter().fold(all, |mut matches, _| matches.remove_subcommand().expect("the command").1))
 }
@@ -54,7 +54,7 @@ fn parse(program: &Command, path: &[&str], rest: &[&str]) -> Result<ArgMatches, 
 /// Every way to write an option as one word.
 fn spellings(arg: &Arg) -> Vec<String> {
     let longs = arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default());
-    let mut words = Vec::from_iter(longs.map(|long| format!("--{long}")));
+    let mut words: Vec<_> = longs.map(|long| format!("--{long}")).collect();
     let value = arg.get_possible_values().first().map_or("1".to_owned(), |value| value.get_name().to_owned());
     if arg.get_action().takes_values() {
         words.extend(words.clone().iter().map(|word| format!("{word}={value}")));
@@ -73,8 +73,8 @@ fn raw(matches: &ArgMatches, arg: &Arg) -> Option<String> {
 fn no_option_is_the_value_of_another() {
     let mut tried = 0;
     each_command(|path, command, program| {
-        let options = Vec::from_iter(command.get_arguments().filter(|arg| !arg.is_positional()));
-        let words = Vec::from_iter(options.iter().flat_map(|arg| spellings(arg)));
+        let options: Vec<_> = command.get_arguments().filter(|arg| !arg.is_positional()).collect();
+        let words: Vec<_> = options.iter().flat_map(|arg| spellings(arg)).collect();
         for arg in options.iter().filter(|arg| arg.get_action().takes_values()) {
             let option = format!("--{}", arg.get_long().expect("every option has a long name"));
             // The others take no word with a hyphen anyway.
@@ -104,7 +104,7 @@ fn no_option_is_a_positional_argument() {
     let mut tried = 0;
     each_command(|path, command, program| {
         let options = command.get_arguments().filter(|arg| !arg.is_positional());
-        let words = Vec::from_iter(options.flat_map(spellings));
+        let words: Vec<_> = options.flat_map(spellings).collect();
         for (at, arg) in command.get_positionals().enumerate().filter(|(_, arg)| arg.is_allow_hyphen_values_set()) {
             let earlier = vec!["x"; at];
             for word in &words {

@@ -70,7 +70,8 @@ fn data_of_another_format_is_refused_wherever_it_is() {
         folder(root.path(), path, format);
         let (installs, said) = preinst(root.path());
         let words = [path, &format!("has format {format}"), "9.9"];
-        assert!(!installs && words.iter().all(|word| said.contains(word)), "{said}");
+        assert!(!installs, "{said}");
+        assert!(words.iter().all(|word| said.contains(word)), "{said}");
     }
     for (file, text) in [
         ("raftbankd.toml", "[node]\n\tdata_dir\t=  \"/srv/books/n1\" # ours\n"),
@@ -98,7 +99,8 @@ fn a_stopped_node_of_format_3_is_accepted_and_the_migration_is_named() {
     assert_eq!(preinst(root.path()), (true, String::new()));
     let (succeeded, said) = postinst(root.path());
     let words = ["raftbank/n1 has format 3", "raftbank-n2/n2 has format 3", "raftbankd --migrate", "migration.md"];
-    assert!(succeeded && words.iter().all(|word| said.contains(word)), "{said}");
+    assert!(succeeded, "{said}");
+    assert!(words.iter().all(|word| said.contains(word)), "{said}");
 
     folder(root.path(), "var/lib/raftbank/migrated", 9);
     assert_eq!([preinst(root.path()), postinst(root.path())], [(true, String::new()), (true, String::new())]);
@@ -116,7 +118,8 @@ fn a_running_node_of_format_3_is_refused() {
         // Not left to the drop: a child of another test may hold a copy of the descriptor.
         log.unlock().unwrap();
         let words = [&dir, "Nothing was changed", "systemctl stop raftbank.target", "--migrate"];
-        assert!(installed == installs && (installs || words.iter().all(|word| said.contains(word))), "{said}");
+        assert!(installed == installs, "{said}");
+        assert!(installs || words.iter().all(|word| said.contains(word)), "{said}");
     }
 }
 
@@ -139,7 +142,8 @@ fn a_disk_that_is_too_small_for_the_conversion_is_refused() {
         folder_with_log(root.path(), "var/lib/raftbank/n1", format, log_mib << 20);
         let (installs, said) = preinst(root.path());
         let words = ["var/lib/raftbank/n1", &format!("needs {} MiB", log_mib / 2 * 3 + 32), "Nothing was changed"];
-        assert!(!installs && words.iter().all(|word| said.contains(word)), "{said}");
+        assert!(!installs, "{said}");
+        assert!(words.iter().all(|word| said.contains(word)), "{said}");
     }
     folder(root.path(), "var/lib/raftbank/n1", 9);
     assert_eq!(preinst(root.path()), (true, String::new()), "it is converted already");
@@ -156,7 +160,9 @@ fn nodes_on_one_file_system_are_added_up_and_each_counts_once() {
     folder_with_log(root.path(), "srv/the books", 7, log);
     configured(root.path(), "n2.env", "RAFTBANKD_NODE__DATA_DIR=\"/srv/the books\"\n");
     let (installs, said) = preinst(root.path());
-    assert!(!installs && said.contains("raftbank/n1") && said.contains("srv/the books"), "{said}");
+    assert!(!installs, "{said}");
+    assert!(said.contains("raftbank/n1"), "{said}");
+    assert!(said.contains("srv/the books"), "{said}");
 }
 
 #[test]
@@ -166,7 +172,8 @@ fn only_a_new_installation_limits_its_backups() {
         [("", "", true), ("0.4.0", "", false), ("", "ledger", false), ("", "backup", false)]
     {
         let dir = tempfile::tempdir().unwrap();
-        let (root, increment) = (dir.path(), dir.path().join("var/backups/raftbank/000001"));
+        let root = dir.path();
+        let increment = dir.path().join("var/backups/raftbank/000001");
         fs::create_dir_all(&increment).unwrap();
         match left {
             "ledger" => folder(root, "var/lib/raftbank/n1", 9),

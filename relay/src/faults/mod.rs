@@ -117,7 +117,11 @@ impl ActiveFaults {
             // A member may have left since. The rest of its partition still applies at the other relays.
             let is_member = |name: &String| self.members.contains(name);
             match &mut kind {
-                FaultKind::Partition(groups) => groups.iter_mut().for_each(|group| group.retain(is_member)),
+                FaultKind::Partition(groups) => {
+                    for group in groups.iter_mut() {
+                        group.retain(is_member);
+                    }
+                }
                 FaultKind::Cut { from, to } if !is_member(from) || !is_member(to) => continue,
                 _ => {}
             }
@@ -211,7 +215,8 @@ impl ActiveFaults {
                 self.set.retain(|(kind, _)| !cuts.contains(kind));
             }
             LinkCommand::Delay { min_ms, max_ms, for_ms } => {
-                let (min, max) = (*min_ms, *max_ms);
+                let min = *min_ms;
+                let max = *max_ms;
                 if min > max || max > DELAY_MS_MAX {
                     return Err(FaultError(format!(
                         "invalid delay {min}..{max} ms: expected MIN..MAX in this order, and at most {} minutes",

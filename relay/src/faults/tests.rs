@@ -29,7 +29,8 @@ fn cut(a: &str, b: &str, one_way: bool, for_ms: Option<u64>) -> LinkCommand {
 
 #[test]
 fn a_partition_blocks_only_messages_between_groups() {
-    let (mut faults, now) = (three_members(), Instant::now());
+    let mut faults = three_members();
+    let now = Instant::now();
     faults.partition(&set("n3/n1,n2", None), now).unwrap();
     assert!(faults.any());
     assert_eq!(faults.judge("n1", "n2", &mut rng()), Fate::Forward);
@@ -48,7 +49,8 @@ fn a_partition_blocks_only_messages_between_groups() {
 
 #[test]
 fn an_invalid_partition_changes_nothing() {
-    let (mut faults, now) = (three_members(), Instant::now());
+    let mut faults = three_members();
+    let now = Instant::now();
     faults.partition(&set("n1/n2,n3", Some(5_000)), now).unwrap();
     let before = faults.show_partition(now);
     for invalid in ["", "n1,n2", "n1,n2,n3,n3", "n1/n2/n4", "n1//n2,n3", "n1,n2/n3/", "n1 n2/n3", "heal"] {
@@ -64,7 +66,8 @@ fn an_invalid_partition_changes_nothing() {
 
 #[test]
 fn every_fault_can_expire() {
-    let (mut faults, now) = (three_members(), Instant::now());
+    let mut faults = three_members();
+    let now = Instant::now();
     assert_eq!(faults.next_expiry(), None);
     faults.partition(&set("n1/n2,n3", Some(1_000)), now).unwrap();
     faults.link(&cut("n1", "n2", true, Some(2_000)), now).unwrap();
@@ -76,14 +79,16 @@ fn every_fault_can_expire() {
         assert_eq!(faults.next_expiry(), Some(end));
         assert!(faults.expire(end - Duration::from_millis(1)).is_empty());
         let ended = faults.expire(end);
-        assert!(ended.len() == 1 && ended[0].contains(word), "{ended:?}");
+        assert_eq!(ended.len(), 1, "{ended:?}");
+        assert!(ended[0].contains(word), "{ended:?}");
     }
     assert!(!faults.any());
 }
 
 #[test]
 fn a_cut_has_a_direction() {
-    let (mut faults, now) = (three_members(), Instant::now());
+    let mut faults = three_members();
+    let now = Instant::now();
     faults.link(&cut("n1", "n2", true, None), now).unwrap();
     assert_eq!(faults.blocks("n1", "n2"), Some(Reason::Cut));
     assert_eq!(faults.blocks("n2", "n1"), None);
@@ -103,7 +108,8 @@ fn a_cut_has_a_direction() {
 
 #[test]
 fn invalid_link_commands_change_nothing() {
-    let (mut faults, now) = (three_members(), Instant::now());
+    let mut faults = three_members();
+    let now = Instant::now();
     let invalid = [
         cut("n1", "n4", false, None),
         cut("n1", "n1", false, None),
@@ -123,7 +129,9 @@ fn invalid_link_commands_change_nothing() {
 
 #[test]
 fn delays_are_drawn_for_each_message() {
-    let (mut faults, now, mut rng) = (three_members(), Instant::now(), rng());
+    let mut faults = three_members();
+    let now = Instant::now();
+    let mut rng = rng();
     faults.link(&LinkCommand::Delay { min_ms: 10, max_ms: 20, for_ms: None }, now).unwrap();
     let mut delays = Vec::new();
     for _ in 0..100 {
@@ -137,7 +145,9 @@ fn delays_are_drawn_for_each_message() {
 
 #[test]
 fn loss_drops_the_given_percentage() {
-    let (mut faults, now, mut rng) = (three_members(), Instant::now(), rng());
+    let mut faults = three_members();
+    let now = Instant::now();
+    let mut rng = rng();
     let mut lost = |percent: f64| {
         faults.link(&LinkCommand::Loss { percent, for_ms: None }, now).unwrap();
         (0..10_000).filter(|_| faults.judge("n1", "n2", &mut rng) == Fate::Drop(Reason::Loss)).count()
@@ -150,7 +160,8 @@ fn loss_drops_the_given_percentage() {
 
 #[test]
 fn exported_faults_keep_their_remaining_time() {
-    let (mut faults, now) = (three_members(), Instant::now());
+    let mut faults = three_members();
+    let now = Instant::now();
     faults.partition(&set("n1/n2,n3", None), now).unwrap();
     faults.link(&cut("n1", "n2", true, Some(2_000)), now).unwrap();
     assert_eq!(
@@ -159,7 +170,8 @@ fn exported_faults_keep_their_remaining_time() {
         "versions increase even if the clock goes back"
     );
     let later = now + Duration::from_secs(1);
-    let (mut other, exported) = (three_members(), faults.export(later));
+    let mut other = three_members();
+    let exported = faults.export(later);
     other.import(exported.clone(), later);
     assert_eq!(other.export(later), exported);
     assert_eq!(
@@ -181,7 +193,8 @@ fn exported_faults_keep_their_remaining_time() {
 #[test]
 fn joining_relay_applies_a_partition_that_names_a_former_member() {
     let groups = vec![vec!["n1".into()], vec!["n2".into(), "n3".into(), "n4".into()]];
-    let (mut faults, set) = (three_members(), vec![Fault { kind: FaultKind::Partition(groups), ends_in_ms: None }]);
+    let mut faults = three_members();
+    let set = vec![Fault { kind: FaultKind::Partition(groups), ends_in_ms: None }];
     faults.import(Faults { version: 1, set }, Instant::now());
     assert_eq!([faults.blocks("n1", "n2"), faults.blocks("n2", "n3")], [Some(Reason::Partition), None]);
 }

@@ -155,7 +155,8 @@ impl Hub {
     ) -> Result<Session, Refusal> {
         let mut state = self.lock();
         let entry = state.admission.check(hello, key)?;
-        let (member, existing) = (entry.number, state.router.session(entry.number));
+        let member = entry.number;
+        let existing = state.router.session(entry.number);
         if existing.is_some() && existing != replaced {
             return Err(already_connected(&entry.name));
         }
@@ -393,7 +394,8 @@ impl Hub {
     ///
     /// `report` receives the status line at the start and after each change.
     pub async fn run(&self, mut watchdog: Watchdog, mut report: impl FnMut(&str)) {
-        let (mut reported, timer) = (String::new(), Timer::new().ok());
+        let mut reported = String::new();
+        let timer = Timer::new().ok();
         loop {
             let (deadline, line) = {
                 let mut state = self.lock();
@@ -462,7 +464,8 @@ impl HubState {
     /// Returns the relays at which some node has not yet seen this relay's faults. Relays that no node can reach are
     /// omitted, because they carry no traffic.
     fn behind(&self) -> Vec<String> {
-        let (version, is_unpublished) = (self.router.faults_version(), self.unconfirmed.is_unpublished());
+        let version = self.router.faults_version();
+        let is_unpublished = self.unconfirmed.is_unpublished();
         let is_behind = |relay: &&Elsewhere| relay.version.is_some_and(|known| is_unpublished || known < version);
         let mut addresses: Vec<String> =
             self.other_relays.values().flatten().filter(is_behind).map(|relay| relay.address.clone()).collect();

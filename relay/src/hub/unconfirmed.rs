@@ -56,7 +56,9 @@ impl Unconfirmed {
     pub fn replay(&mut self, now: Instant) -> Vec<(FaultCommand, Instant)> {
         let is_recent = |published: Instant| now.saturating_duration_since(published) < CONFIRM_TIMEOUT;
         self.entries.retain(|entry| entry.replays < REPLAYS_MAX && entry.published.is_none_or(is_recent));
-        self.entries.iter_mut().for_each(|entry| entry.replays += 1);
+        for entry in &mut self.entries {
+            entry.replays += 1;
+        }
         self.is_unpublished = !self.entries.is_empty();
         self.entries.iter().map(|entry| (entry.command.clone(), entry.issued)).collect()
     }
@@ -68,7 +70,9 @@ impl Unconfirmed {
 
     /// Marks all commands as sent to the nodes.
     pub fn published(&mut self, now: Instant) {
-        self.entries.iter_mut().for_each(|entry| _ = entry.published.get_or_insert(now));
+        for entry in &mut self.entries {
+            _ = entry.published.get_or_insert(now);
+        }
         self.is_unpublished = false;
     }
 
@@ -110,7 +114,9 @@ mod tests {
     fn a_published_command_is_replayed_until_confirmed_within_limits() {
         let now = Instant::now();
         let [mut confirmed, mut old, mut contested] = [(); 3].map(|()| cleared(now));
-        [&mut confirmed, &mut old, &mut contested].into_iter().for_each(|commands| commands.published(now));
+        for commands in [&mut confirmed, &mut old, &mut contested] {
+            commands.published(now);
+        }
         confirmed.confirmed();
         assert_eq!(confirmed.replay(now), []);
         assert_eq!(old.replay(now + CONFIRM_TIMEOUT), []);

@@ -126,7 +126,9 @@ impl Router {
             self.purge_delayed(|delayed| [delayed.from, delayed.to].contains(&number).then_some(Reason::Absent));
             self.members.remove(&number);
         }
-        roster.members.iter().for_each(|entry| self.add_member(entry));
+        for entry in &roster.members {
+            self.add_member(entry);
+        }
     }
 
     /// Sends the member list to all connected nodes, which report a relay that is behind.
@@ -136,7 +138,8 @@ impl Router {
 
     /// Adds a member, unless its number is already known.
     pub fn add_member(&mut self, entry: &RosterEntry) {
-        let (name, key) = (entry.name.clone(), entry.key);
+        let name = entry.name.clone();
+        let key = entry.key;
         self.members.entry(entry.number).or_insert(Member { name, key, link: None, delayed: Backlog::default() });
         self.faults.set_members(self.members.values().map(|member| member.name.clone()).collect());
     }
@@ -144,7 +147,9 @@ impl Router {
     /// Starts forwarding, and announces the connected members to each other.
     pub fn open(&mut self) {
         if !std::mem::replace(&mut self.is_open, true) {
-            self.connected().into_iter().for_each(|member| self.broadcast(member, &Control::LinkUp(member)));
+            for member in self.connected() {
+                self.broadcast(member, &Control::LinkUp(member));
+            }
         }
     }
 
@@ -175,7 +180,8 @@ impl Router {
             self.disconnect(member, old);
         }
         self.sessions += 1;
-        let (session, queue) = (self.sessions, Queue::new(QUEUE_MESSAGES_MAX, QUEUE_BYTES_MAX));
+        let session = self.sessions;
+        let queue = Queue::new(QUEUE_MESSAGES_MAX, QUEUE_BYTES_MAX);
         if let Some(member) = self.members.get_mut(&member) {
             member.link = Some(Link { session, software, queue: Arc::clone(&queue) });
         }

@@ -115,7 +115,9 @@ fn a_new_connection_replaces_the_old_one_and_starts_empty() {
     let mut relay = fixture();
     relay.send(1, 2, 10);
     let (session, queue) = relay.router.connect(2, "test/2".to_owned());
-    assert!(relay.queues[1].is_closed() && relay.queues[1].is_empty() && queue.is_empty());
+    assert!(relay.queues[1].is_closed());
+    assert!(relay.queues[1].is_empty());
+    assert!(queue.is_empty());
     assert!(!relay.router.disconnect(2, relay.sessions[1]), "ending the old session does not end the new one");
     assert_eq!(relay.router.session(2), Some(session));
     let counters = relay.router.counters();
@@ -190,7 +192,8 @@ fn delayed_messages_are_forwarded_when_due() {
         steps += 1;
         order.extend(relay.received(2).into_iter().map(|(_, bytes)| bytes));
     }
-    assert!(steps > 10 && !order.is_sorted());
+    assert!(steps > 10);
+    assert!(!order.is_sorted());
     order.sort_unstable();
     assert!(order.into_iter().eq(0..100), "no message is lost or duplicated");
 }
@@ -231,7 +234,8 @@ fn a_member_that_never_reads_is_disconnected() {
         let (session, _) = relay.router.connect(2, String::new());
         relay.router.disconnect(2, session);
     }
-    assert!(relay.queues[0].is_closed() && relay.queues[0].is_empty());
+    assert!(relay.queues[0].is_closed());
+    assert!(relay.queues[0].is_empty());
     assert!(!relay.queues[2].is_closed());
     // Its connection notices and ends the session.
     assert!(relay.router.disconnect(1, relay.sessions[0]));

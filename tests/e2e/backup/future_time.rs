@@ -75,7 +75,8 @@ async fn payments_warn_after_a_wrong_clock_until_the_ledger_is_restored() {
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     let again = run(&ctl, "transfer a0 a1 2 --id after");
-    assert!(again["duplicate"] == false && again["warnings"].is_null(), "{again}");
+    assert_eq!(again["duplicate"], false, "{again}");
+    assert!(again["warnings"].is_null(), "{again}");
     run(&ctl, "capture stay");
     run(&ctl, "backup backup --rotate 30d");
 }

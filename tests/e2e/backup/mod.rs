@@ -93,7 +93,8 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     assert!(output.status.success(), "{output:?}");
     let restored: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(5), &json!(0)]);
-    assert!(restored["cluster"] != second["cluster"] && restored["previous_cluster"] == second["cluster"]);
+    assert!(restored["cluster"] != second["cluster"]);
+    assert!(restored["previous_cluster"] == second["cluster"]);
     assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("never overwritten"));
 
     cluster.start_node(0).unwrap();
@@ -145,12 +146,14 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     assert!(fails(&ctl, 2, &restore(&cluster, "backup --to 99")).1.contains("the backup ends at block 3"));
     assert!(fails(&ctl, 2, &restore(&cluster, "backup --to 1970-01-01T00:00:00Z")).1.contains("first block"));
     let chunk = files(&ctl.file("backup")).into_iter().find(|file| file.extension().unwrap() == "gz").unwrap();
-    let (content, name) = (fs::read(&chunk).unwrap(), chunk.file_name().unwrap().to_str().unwrap());
+    let content = fs::read(&chunk).unwrap();
+    let name = chunk.file_name().unwrap().to_str().unwrap();
     fs::write(&chunk, content.iter().map(|byte| !byte).collect::<Vec<_>>()).unwrap();
     for line in ["backup verify backup".to_owned(), restore(&cluster, "backup")] {
         assert!(fails(&ctl, 6, &line).1.contains(name));
     }
-    assert!(!cluster.data(0).exists() && !cluster.data(0).with_extension("data.restoring").exists());
+    assert!(!cluster.data(0).exists());
+    assert!(!cluster.data(0).with_extension("data.restoring").exists());
     fs::write(&chunk, content).unwrap();
 
     fs::create_dir_all(cluster.data(0).join("photos")).unwrap();
@@ -158,10 +161,8 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     // A fresh volume.
     fs::rename(cluster.data(0).join("photos"), cluster.data(0).join("lost+found")).unwrap();
     let printed = ctl.text(&words(&restore(&cluster, "backup --to 2099-01-01T00:00+01:00"))).unwrap();
-    assert!(
-        printed.contains("the cut is at 2098-12-31T23:00:00Z") && printed.contains("nothing was dropped"),
-        "{printed}"
-    );
+    assert!(printed.contains("the cut is at 2098-12-31T23:00:00Z"), "{printed}");
+    assert!(printed.contains("nothing was dropped"), "{printed}");
     assert_eq!(run(&ctl, &format!("verify --data-dir {}", cluster.data(0).display()))["ok"], true);
 
     let time = raftbank_client::when::utc(time_ms);
@@ -190,7 +191,8 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
 async fn only_a_backup_with_a_quorum_counts() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
-    let (cut_off, other) = (cluster.ctl(0), cluster.ctl(1));
+    let cut_off = cluster.ctl(0);
+    let other = cluster.ctl(1);
     run(&cut_off, "transfer a0 a1 1 --id seen");
     cluster.converged().await.unwrap();
     run(&other, "partition set n1/n2,n3");
@@ -199,7 +201,8 @@ async fn only_a_backup_with_a_quorum_counts() {
     fails(&cut_off.impatient(), 4, "backup backup");
     assert!(!cut_off.file("backup").exists());
     let local = run(&cut_off, "backup backup --local");
-    assert!(local["local"] == true && local["height"].as_u64() < missed.as_u64(), "{local}");
+    assert_eq!(local["local"], true, "{local}");
+    assert!(local["height"].as_u64() < missed.as_u64(), "{local}");
     assert_eq!(run(&other, "backup verify backup")["local"], true);
     assert_eq!(run(&cut_off, "status")["storage"]["last_backup"], Value::Null);
 
@@ -227,7 +230,8 @@ async fn only_a_backup_with_a_quorum_counts() {
 #[test]
 fn killing_bankctl_stops_the_restore() {
     let cluster = Cluster::create(Plan::new(1)).unwrap();
-    let (ctl, pipe) = (cluster.ctl(0), cluster.file("keys.fifo"));
+    let ctl = cluster.ctl(0);
+    let pipe = cluster.file("keys.fifo");
     fs::remove_dir_all(cluster.data(0)).unwrap();
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let mut bankctl = ctl.command(&words(&restore(&cluster, "backup --keys keys.fifo"))).unwrap().spawn().unwrap();

@@ -37,7 +37,8 @@ fn documented(text: &str) -> String {
     let block = GUIDE.split("\n\n").find(|block| block.starts_with("    ") && block.contains(text)).unwrap();
     let line = block.lines().find(|line| line.contains(text)).unwrap();
     let script = line.replace("/var/backups/", "./").replace("vault:", "./vault/");
-    assert!(!script.contains(':') && !script.contains(" /"), "{script} leaves the test's directory");
+    assert!(!script.contains(':'), "{script} leaves the test's directory");
+    assert!(!script.contains(" /"), "{script} leaves the test's directory");
     format!("mkdir -p vault; {script}")
 }
 
@@ -60,7 +61,8 @@ async fn the_timer_begins_new_backups_and_every_off_site_copy_survives() {
     let (mut cluster, ctl) = single_node().await;
     // As 0.3.0's timer left it.
     run(&ctl, "backup raftbank");
-    let (mut heads, mut current) = (BTreeMap::<String, Value>::new(), "raftbank".to_owned());
+    let mut heads = BTreeMap::<String, Value>::new();
+    let mut current = "raftbank".to_owned();
     let events = ["", "restore", "refound", "lost increment", "damage", "due", "lost directory"];
     for (round, event) in events.into_iter().enumerate() {
         match event {
@@ -142,20 +144,24 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     let drill = |rest: &str| {
         let line = format!("restore b --dry-run {rest}");
         let output = ctl.command(&words(&line)).unwrap().env("TMPDIR", ctl.file("scratch")).output().unwrap();
-        assert!(output.status.success() && fs::read_dir(ctl.file("scratch")).unwrap().count() == 0, "{output:?}");
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(fs::read_dir(ctl.file("scratch")).unwrap().count(), 0, "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     };
     let json = |rest: &str| serde_json::from_str::<Value>(&drill(&format!("{rest} -o json"))).unwrap();
     let cut = json(&format!("--to {kept}"));
     assert_eq!([&cut["height"], &cut["totals"], &cut["dropped_ids"]], [&kept, &totals, &json!(["lost", "f", "c"])]);
     assert_eq!([&cut["dropped_freezes"][0]["account"], &cut["dropped_periods"][0]["date"]], ["a2", "2020-01-31"]);
-    assert!(!cluster.data(0).exists() && !cluster.key(0).exists());
+    assert!(!cluster.data(0).exists());
+    assert!(!cluster.key(0).exists());
 
     for file in ["b/000001/keys.txt", "b/000002/manifest.toml", "b/000002/checkpoint.txt"] {
         fs::write(ctl.file(file), "").unwrap();
     }
     let whole = json("--keys keys.txt");
-    assert!(whole["height"] == last && whole["trusted_keys"] == true && whole["damage"][2].is_string(), "{whole}");
+    assert!(whole["height"] == last, "{whole}");
+    assert_eq!(whole["trusted_keys"], true, "{whole}");
+    assert!(whole["damage"][2].is_string(), "{whole}");
     fs::remove_file(ctl.file("b/000003/checkpoint.txt")).unwrap();
     let (_, message) = fails(&ctl, 6, "restore b --dry-run --keys keys.txt");
     assert!(message.contains(&format!("--to {kept} --keys keys.txt --dry-run")), "{message}");
@@ -164,10 +170,8 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     fs::remove_dir_all(ctl.file("b/000002")).unwrap();
     for to in ["", " --to 2099-01-01", &format!(" --to {last}")] {
         let (_, message) = fails(&ctl, 6, &restore(&cluster, &format!("b --keys keys.txt{to}")));
-        assert!(
-            message.contains("b/000002: it is missing") && message.contains(&format!("is block {kept},")),
-            "{message}"
-        );
+        assert!(message.contains("b/000002: it is missing"), "{message}");
+        assert!(message.contains(&format!("is block {kept},")), "{message}");
     }
     let time = raftbank_client::when::utc(cut["time_ms"].as_u64().unwrap());
     assert_eq!(json(&format!("--to {time}"))["height"], kept);
@@ -181,7 +185,8 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     }
     let doctor =
         cluster.ctl(0).within("2s").object(&["doctor", "--config", config.to_str().unwrap()]).unwrap().1.to_string();
-    assert!(!doctor.contains("--init") && !doctor.contains("cluster install"), "{doctor}");
+    assert!(!doctor.contains("--init"), "{doctor}");
+    assert!(!doctor.contains("cluster install"), "{doctor}");
     let printed = ctl.text(&words(message.split_once("bankctl ").unwrap().1)).unwrap();
     for expected in
         ["\n  freeze a2  (block", "\n  period close 2020-01-31  (block", "cannot be read: 1.", "by a quorum"]
@@ -233,7 +238,8 @@ async fn mistyped_commands_are_refused_and_failed_verification_is_reported() {
     fs::rename(ctl.file("list"), ctl.file("link/bk")).unwrap();
     let output = ctl.run(&["backup", "link/bk"]).unwrap();
     let warns = String::from_utf8_lossy(&output.stderr).contains("inside the data directory");
-    assert!(output.status.success() && warns, "{output:?}");
+    assert!(output.status.success(), "{output:?}");
+    assert!(warns, "{output:?}");
     fails(&ctl, 2, "backup verify list --record");
     assert_eq!(level(), "problem", "the backup is gone");
 }
@@ -245,7 +251,8 @@ async fn root_does_not_block_the_owner_of_the_directory() {
         return raftbank_os::skipped("only root can act as another user");
     }
     let (cluster, ctl) = single_node().await;
-    let (dir, bankctl) = (ctl.file("bk"), ctl.file("bankctl"));
+    let dir = ctl.file("bk");
+    let bankctl = ctl.file("bankctl");
     // The user may be unable to reach the build directory.
     shell(&ctl, "ln \"$(command -v bankctl)\" . 2>/dev/null || cp \"$(command -v bankctl)\" .; mkdir bk");
     chown(&dir, Some(USER), Some(USER)).unwrap();
@@ -285,7 +292,8 @@ async fn a_closed_pipe_changes_no_exit_code() {
     run(&ctl, "backup backup");
     lose_everything(&mut cluster).await;
     fs::write(ctl.file("httpd.toml"), "[http]\ntokens = 'pipe-tokens.toml'\n").unwrap();
-    let (config, data) = (cluster.config(0).display().to_string(), cluster.data(0).display().to_string());
+    let config = cluster.config(0).display().to_string();
+    let data = cluster.data(0).display().to_string();
     for (code, line) in [
         (0, format!("bankctl restore backup --config {config}")),
         (2, format!("bankctl restore backup --config {config}")),
@@ -323,7 +331,7 @@ async fn encrypted_off_site_copy_is_unreadable_and_restores() {
     let local =
         |block: &str| block.replace("/var/backups/", "./").replace("/root/", "./").replace("remote:", "./vault/");
     let blocks = section.split("\n\n").filter(|block| block.starts_with("    ")).take(3).map(local);
-    let [set_up, upload, download] = Vec::from_iter(blocks).try_into().unwrap();
+    let [set_up, upload, download] = blocks.collect::<Vec<_>>().try_into().unwrap();
     assert!(
         ![&set_up, &upload, &download].iter().any(|script| script.contains(" /")),
         "they stay in the test's directory"

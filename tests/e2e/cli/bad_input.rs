@@ -134,7 +134,8 @@ async fn ledger_refusals_exit_with_3() {
     ] {
         let (_, refusal) = cluster.ctl(0).object(&arguments).unwrap();
         assert_eq!(refusal["error"]["code"], code, "{refusal}");
-        assert!(refusal["height"].is_u64() && refusal["id"].is_string(), "recorded: {refusal}");
+        assert!(refusal["height"].is_u64(), "recorded: {refusal}");
+        assert!(refusal["id"].is_string(), "recorded: {refusal}");
     }
     let again = succeeds(&cluster, &["transfer", "a0", "a1", "5", "--id", "once"]);
     assert_eq!(
@@ -164,7 +165,8 @@ async fn no_overdraft_with_many_transfers_in_flight() {
             write(&client, &request, TIMEOUT).await
         }));
     }
-    let (mut paid, mut refused) = (0, 0);
+    let mut paid = 0;
+    let mut refused = 0;
     for one in in_flight {
         match one.await.unwrap() {
             Fate::Acknowledged { outcome, .. } if outcome == "committed" => paid += 1,
@@ -293,7 +295,8 @@ fn invalid_configuration_exits_with_2() {
     ] {
         fs::write(cluster.file("bad.toml"), &text).unwrap();
         let (code, message) = check(&node_program, &cluster.file("bad.toml"));
-        assert!(code == Some(2) && message.contains(word), "{text}\n{code:?}: no \"{word}\" in {message}");
+        assert_eq!(code, Some(2), "{text}\n{code:?}: no \"{word}\" in {message}");
+        assert!(message.contains(word), "{text}\n{code:?}: no \"{word}\" in {message}");
         assert!(!message.contains("panicked"), "{message}");
     }
     for (text, word) in [
@@ -305,9 +308,11 @@ fn invalid_configuration_exits_with_2() {
     ] {
         fs::write(cluster.file("bad.toml"), &text).unwrap();
         let (code, message) = check(&relay_program, &cluster.file("bad.toml"));
-        assert!(code == Some(2) && message.contains(word), "{text}\n{code:?}: no \"{word}\" in {message}");
+        assert_eq!(code, Some(2), "{text}\n{code:?}: no \"{word}\" in {message}");
+        assert!(message.contains(word), "{text}\n{code:?}: no \"{word}\" in {message}");
     }
-    let (second, third) = (format!("n2 = \"{}\"\n", public(2)), public(3).to_string());
+    let second = format!("n2 = \"{}\"\n", public(2));
+    let third = public(3).to_string();
     for (text, word) in [
         (genesis.replace(&second, ""), ""),
         (genesis.replace("n2 = ", "n1 = "), "duplicate"),

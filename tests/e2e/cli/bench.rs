@@ -99,7 +99,9 @@ fn start_bench(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Child {
     let (sender, lines) = mpsc::channel();
     // Reads until the benchmark ends, so that it never blocks on a full terminal.
     std::thread::spawn(move || {
-        BufReader::new(master).lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));
+        for line in BufReader::new(master).lines().map_while(Result::ok) {
+            drop(sender.send(line));
+        }
     });
     let deadline = Instant::now() + PATIENCE;
     let mut printed = Vec::new();
@@ -127,7 +129,8 @@ fn totals(cluster: &Cluster) -> (String, usize) {
 fn ids(cluster: &Cluster, prefix: &str) -> (usize, usize) {
     let output = bankctl(cluster, &[0], "--timeout 20s export").output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    let (mut all, mut committed) = (BTreeSet::new(), 0);
+    let mut all = BTreeSet::new();
+    let mut committed = 0;
     for line in String::from_utf8(output.stdout).unwrap().lines() {
         let block: Value = serde_json::from_str(line).unwrap();
         for request in block["requests"].as_array().unwrap() {
@@ -171,7 +174,8 @@ async fn report_of_every_mode_matches_the_chain() {
         let shown = object["throughput"].as_f64().unwrap();
         assert!((rate - shown).abs() < 0.1 + rate / 1_000.0, "{object}");
         let latencies = ["p50_us", "p90_us", "p99_us", "p999_us", "max_us"].map(|key| number(&object, key));
-        assert!(latencies.is_sorted() && latencies[0] > 0, "{object}");
+        assert!(latencies.is_sorted(), "{object}");
+        assert!(latencies[0] > 0, "{object}");
         assert!(object["client_cpu_us_per_request"].as_f64().unwrap() > 0.0, "{object}");
 
         let (all, committed) = ids(&cluster, &format!("bench-{}-", object["run"].as_str().unwrap()));
@@ -242,7 +246,8 @@ async fn ctrl_c_prints_what_was_measured_so_far() {
     kill_process(Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap(), Signal::INT).unwrap();
     let (code, object) = outcome(&child.wait_with_output().unwrap());
     assert_eq!((code, &object["interrupted"]), (0, &Value::from(true)), "{object}");
-    assert!(number(&object, "transfers") > 0 && object["throughput"].as_f64().unwrap() > 0.0, "{object}");
+    assert!(number(&object, "transfers") > 0, "{object}");
+    assert!(object["throughput"].as_f64().unwrap() > 0.0, "{object}");
 }
 
 #[tokio::test]

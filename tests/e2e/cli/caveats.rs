@@ -15,7 +15,8 @@ fn small_largest_balance_and_inverted_sign_get_a_warning() {
     let flags = ["-n", "1", "--no-http", "--asset", "BTC:8", "--time-zone", "Etc/GMT+9"];
     let up = DevUp::start(&dir.path().join("bank"), &flags).unwrap();
     let notes = up.terminal().unwrap();
-    assert!(notes.contains("at most 92233720368.54775807 BTC\n") && notes.contains(INVERTED), "{notes}");
+    assert!(notes.contains("at most 92233720368.54775807 BTC\n"), "{notes}");
+    assert!(notes.contains(INVERTED), "{notes}");
     let ctl = up.ctl("n1");
     let new = "cluster new bundles n1=127.0.0.1 --asset ETH:18 --time-zone Etc/GMT+9";
     for (command, words) in [
@@ -26,9 +27,10 @@ fn small_largest_balance_and_inverted_sign_get_a_warning() {
         ("time-zone", &[INVERTED]),
         (new, &[SMALL, INVERTED]),
     ] {
-        let output = ctl.run(&Vec::from_iter(command.split(' '))).unwrap();
+        let output = ctl.run(&command.split(' ').collect::<Vec<_>>()).unwrap();
         let notes = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success() && words.iter().all(|each| notes.contains(each)), "{command}: {output:?}");
+        assert!(output.status.success(), "{command}: {output:?}");
+        assert!(words.iter().all(|each| notes.contains(each)), "{command}: {output:?}");
     }
     assert!(ctl.text(&["time-zone"]).unwrap().starts_with("Etc/GMT+9; today is "));
 }

@@ -93,7 +93,10 @@ async fn bundle_has_all_parts_and_no_secret() {
         assert!(name == "MANIFEST.txt" || manifest.contains(name), "{name}:\n{manifest}");
         match part["missing"].as_str() {
             None => present.push(name),
-            Some(why) => assert!(!why.is_empty() && manifest.contains("missing: "), "{name}"),
+            Some(why) => {
+                assert!(!why.is_empty(), "{name}");
+                assert!(manifest.contains("missing: "), "{name}");
+            }
         }
     }
     present.sort_unstable();
@@ -120,9 +123,8 @@ async fn bundle_has_all_parts_and_no_secret() {
     assert!(text("config/environment.txt").contains("RAFTBANKD_LOG__DIR"));
     assert!(text("data/files.txt").contains("./sled/db"));
     let diagnosis: Value = serde_json::from_str(text("node/diagnosis.json")).unwrap();
-    assert!(
-        diagnosis["syncs"]["count"].as_u64().unwrap() > 0 && diagnosis["folder"]["total_bytes"].as_u64().unwrap() > 0
-    );
+    assert!(diagnosis["syncs"]["count"].as_u64().unwrap() > 0);
+    assert!(diagnosis["folder"]["total_bytes"].as_u64().unwrap() > 0);
     let secrets = secrets(&cluster);
     assert_no_secret(&parts, &secrets);
 
@@ -164,7 +166,9 @@ async fn bundle_has_all_parts_and_no_secret() {
             .output()
             .unwrap();
         let printed = String::from_utf8_lossy(&check.stderr).into_owned();
-        assert!(check.status.code() == Some(2) && printed.contains("line ") && printed.contains(name), "{printed}");
+        assert_eq!(check.status.code(), Some(2), "{printed}");
+        assert!(printed.contains("line "), "{printed}");
+        assert!(printed.contains(name), "{printed}");
         assert_no_secret(&[("the error".to_owned(), printed)], &secrets);
     }
 }

@@ -47,7 +47,8 @@ fn json(ctl: &Ctl, arguments: &[&str]) -> Value {
 /// The raw response of the gateway that `cluster.json` names, using its token.
 fn over_http(http: &Value, line: &str, body: &str) -> String {
     let address = http["url"].as_str().unwrap().strip_prefix("http://").unwrap();
-    let (token, length) = (http["token"].as_str().unwrap(), body.len());
+    let token = http["token"].as_str().unwrap();
+    let length = body.len();
     let ask = || -> std::io::Result<String> {
         let mut stream = TcpStream::connect(address)?;
         let head = format!("{line} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\nConnection: close");
@@ -244,7 +245,8 @@ fn address_and_token_can_be_fixed_and_changed() {
     let dir = tempfile::tempdir().unwrap();
     let bank = dir.path().join("bank");
     let first = DevUp::start(&bank, &["-n", "1", "--relays", "1", "--accounts", "ada:0,shop:0"]).unwrap();
-    let (generated, ctl) = (cluster(&first)["http"]["token"].clone(), first.ctl("n1"));
+    let generated = cluster(&first)["http"]["token"].clone();
+    let ctl = first.ctl("n1");
     first.stop().unwrap();
     let fails = |code, words: &[&str]| ctl.fails(code, &[&["dev"], words, &["--dir", "."]].concat()).unwrap();
     assert_eq!(fails(1, &["health"]), "unhealthy");
@@ -275,11 +277,13 @@ fn address_and_token_can_be_fixed_and_changed() {
 #[test]
 fn first_start_resumes_after_a_kill_while_creating_data_directories() {
     let dir = tempfile::tempdir().unwrap();
-    let (bank, flags) = (dir.path().join("bank"), ["-n", "2", "--relays", "1", "--no-http"]);
+    let bank = dir.path().join("bank");
+    let flags = ["-n", "2", "--relays", "1", "--no-http"];
     // A dangling link ends the first start after the genesis file was written.
     std::fs::create_dir(&bank).unwrap();
     std::os::unix::fs::symlink("missing/n1", bank.join("n1")).unwrap();
-    assert!(DevUp::start(&bank, &flags).is_err() && bank.join("genesis.toml").exists());
+    assert!(DevUp::start(&bank, &flags).is_err());
+    assert!(bank.join("genesis.toml").exists());
     std::fs::remove_file(bank.join("n1")).unwrap();
     for node in ["n1", "n2"] {
         std::fs::create_dir(bank.join(node)).unwrap();
@@ -296,5 +300,6 @@ fn first_start_resumes_after_a_kill_while_creating_data_directories() {
 fn demo_succeeds() {
     let output = Command::new(program("bankctl").unwrap()).arg("demo").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("all steps passed"), "{output:?}");
+    assert!(output.status.success(), "{output:?}");
+    assert!(text.contains("all steps passed"), "{output:?}");
 }

@@ -64,7 +64,9 @@ fn chmod(path: &Path, mode: u32) {
 async fn healthy() -> Cluster {
     // An election is a finding.
     let cluster = Cluster::start(Plan::stable(3)).await.unwrap();
-    (0..3).for_each(|node| chmod(&cluster.data(node), 0o750));
+    for node in 0..3 {
+        chmod(&cluster.data(node), 0o750);
+    }
     let versions = |object: &Value| found(object, "cluster.versions", "ok").concat();
     wait_for_doctor(&cluster, 0, |code, object| code == 0 && versions(object).starts_with("n1, n2, n3: raftbankd/"));
     wait_for_doctor(&cluster, 0, |_, object| !found(object, "cluster.leader", "ok").is_empty());
@@ -206,7 +208,8 @@ async fn member_with_a_replaced_data_directory_reports_its_rejection() {
 async fn stalled_follower_reports_its_own_lag() {
     let mut cluster = healthy().await;
     let leader = cluster.leader().await.unwrap();
-    let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let follower = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     let ctl = cluster.ctl(leader);
     ctl.text(&["link", "cut", &name(leader), &name(follower)]).unwrap();
     ctl.text(&["open", "alice"]).unwrap();
@@ -298,7 +301,9 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
     eventually("the log to say so", || cluster.log(0).contains("compressed a sealed log range; 0 are left"));
     cluster.stop_node(0).await.unwrap();
     // A name that `doctor` cannot derive from the socket path.
-    let (config, data, aside) = (cluster.file("other.toml"), cluster.data(0), cluster.file("aside"));
+    let config = cluster.file("other.toml");
+    let data = cluster.data(0);
+    let aside = cluster.file("aside");
     fs::rename(cluster.config(0), &config).unwrap();
     let finding = |check: &str| {
         let (_, doctor) = cluster.ctl(0).object(&["doctor", "--config", config.to_str().unwrap()]).unwrap();
@@ -311,16 +316,19 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
     let lock = fs::File::open(&data).unwrap();
     flock(&lock, FlockOperation::LockExclusive).unwrap();
     let loading = finding("cluster.node");
-    assert!(loading.contains("rebuilding its index") && !loading.contains("start it"), "{loading}");
+    assert!(loading.contains("rebuilding its index"), "{loading}");
+    assert!(!loading.contains("start it"), "{loading}");
     drop(lock);
 
     let mut ranges: Vec<_> = fs::read_dir(data.join("ranges")).unwrap().map(|entry| entry.unwrap().path()).collect();
     ranges.sort();
-    assert!(ranges.len() >= 3 && finding("data.log").starts_with("\"ok\""), "{ranges:?}");
+    assert!(ranges.len() >= 3, "{ranges:?}");
+    assert!(finding("data.log").starts_with("\"ok\""), "{ranges:?}");
     for lost in [&ranges[0], &ranges[1], ranges.last().unwrap(), &ranges[1].join("db.lz4"), &data.join("ranges")] {
         fs::rename(lost, &aside).unwrap();
         let found = finding("data.log");
-        assert!(found.starts_with("\"problem\"") && found.contains(lost.to_str().unwrap()), "{found}");
+        assert!(found.starts_with("\"problem\""), "{found}");
+        assert!(found.contains(lost.to_str().unwrap()), "{found}");
         assert!(found.contains("the node rewrites the range"), "{found}");
         fs::rename(&aside, lost).unwrap();
     }
@@ -329,7 +337,8 @@ async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
     fs::write(data.join("corrupt"), "a range is missing.\n").unwrap();
     let verified = Command::new(program("raftbankd").unwrap()).arg("--verify").arg(&data).output().unwrap();
     let note = String::from_utf8_lossy(&verified.stderr);
-    assert!(verified.status.success() && note.contains("will not start"), "{note}");
+    assert!(verified.status.success(), "{note}");
+    assert!(note.contains("will not start"), "{note}");
 }
 
 #[tokio::test]

@@ -46,7 +46,7 @@ fn follow_guide(engine: &str, until_heading: Option<&str>) {
     let guide = until_heading.map_or(&*guide, |heading| guide.split_once(heading).unwrap().0);
     let guide = guide.replace("dev init --", &format!("dev init --engine {engine} --"));
     let blocks = guide.split("```console\n").skip(1).map(|block| block.split_once("```").unwrap().0);
-    let lines = Vec::from_iter(blocks.flat_map(str::lines));
+    let lines: Vec<_> = blocks.flat_map(str::lines).collect();
     assert!(lines.len() > 50);
     let dir = tempfile::tempdir().unwrap();
     let command = |line: &str| {
@@ -98,7 +98,8 @@ fn follow_guide(engine: &str, until_heading: Option<&str>) {
     }
     for line in ["bankctl dev init", "bankctl dev up"] {
         let (exit_code, shown) = Terminal::start(&command(line)).unwrap().finish().unwrap();
-        assert!(exit_code == Some(2) && shown.contains("started by hand"), "{shown}");
+        assert_eq!(exit_code, Some(2), "{shown}");
+        assert!(shown.contains("started by hand"), "{shown}");
     }
     let mut elsewhere = Command::new(program("bankctl").unwrap());
     elsewhere.args(["balance", "bob"]).env_remove("BANKCTL_SOCKET").current_dir(dir.path().join("paxos"));

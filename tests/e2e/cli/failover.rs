@@ -83,7 +83,8 @@ async fn client_fails_over_from_a_dead_or_isolated_node() {
     let output = spawn(&sockets, &["-o", "json", "status"], "").wait_with_output().unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(lines(&output)[0]["node"], "n2");
-    assert!(printed.contains("served by") && printed.contains("n2.sock"), "{printed}");
+    assert!(printed.contains("served by"), "{printed}");
+    assert!(printed.contains("n2.sock"), "{printed}");
 
     // The first node is up, but reports that it has no leader.
     cluster.start_node(0).unwrap();
@@ -177,7 +178,7 @@ async fn selected_account_completes_only_short_commands_and_does_not_outlive_a_f
     script += "transfer a1 5 --memo order 17\nuse\nwithdraw 10 --memo order 17\n";
     let responses = lines(&spawn(&cluster.sockets(), &["--json", "shell"], &script).wait_with_output().unwrap());
     assert_eq!([&responses[10]["balance"], &responses[11]["balance"]], ["999995", "1000007"], "{responses:?}");
-    assert_eq!(Vec::from_iter(responses[12..].iter().map(|response| &response["error"]["code"])), ["usage"; 4]);
+    assert_eq!(responses[12..].iter().map(|response| &response["error"]["code"]).collect::<Vec<_>>(), ["usage"; 4]);
 }
 
 #[tokio::test]
@@ -212,7 +213,8 @@ async fn statement_is_complete_or_warns_that_it_is_stale() {
     cluster.ctl(1).text(&["transfer", "a0", "a1", "7", "--id", "rent"]).unwrap();
     let alone = cluster.ctl(0).impatient().run(&["statement", "a1"]).unwrap();
     let printed = String::from_utf8_lossy(&alone.stderr);
-    assert!(alone.status.success() && printed.contains("recent payments may be missing"), "{alone:?}");
+    assert!(alone.status.success(), "{alone:?}");
+    assert!(printed.contains("recent payments may be missing"), "{alone:?}");
     heal(&cluster).await.unwrap();
     let statement = cluster.ctl(0).json(&["statement", "a1"]).unwrap();
     assert_eq!(statement["closing"], "1000007", "{statement}");

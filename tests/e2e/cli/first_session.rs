@@ -90,7 +90,9 @@ fn show_follows_a_hold_through_its_life_cycle() {
     prints("show hold-1", "status   captured 25 of 40 by capture-1, block 5, 20");
     prints("show capture-1", "hold     hold-1  a -> b  40  \"room\"");
     let hold = shell.json("show hold-1")["hold"].clone();
-    let (status, posted, by) = (&hold["status"], &hold["posted"], &hold["ended_by"]);
+    let status = &hold["status"];
+    let posted = &hold["posted"];
+    let by = &hold["ended_by"];
     assert_eq!((status, posted, by), (&"posted".into(), &"25".into(), &"capture-1".into()), "{hold}");
     assert_eq!(hold["ended_height"], captured);
 

@@ -10,7 +10,7 @@ use raftbank_tests::gateway::Gateway;
 use serde_json::json;
 
 fn complaint(ctl: &Ctl, line: &str) -> String {
-    String::from_utf8(ctl.run(&Vec::from_iter(line.split(' '))).unwrap().stderr).unwrap()
+    String::from_utf8(ctl.run(&line.split(' ').collect::<Vec<_>>()).unwrap().stderr).unwrap()
 }
 
 #[test]
@@ -21,7 +21,8 @@ fn development_cluster_gets_the_real_cause_and_its_own_commands() {
     let dev = |action: &str, name: &str| up.ctl("n1").text(&["dev", action, name, "--dir", up.dir.to_str().unwrap()]);
     up.ctl("n1").json(&["open", "alice"]).unwrap();
     let again = complaint(&up.ctl("n1"), "open alice");
-    assert!(again.contains("already exists") && !again.contains("new id"), "{again}");
+    assert!(again.contains("already exists"), "{again}");
+    assert!(!again.contains("new id"), "{again}");
 
     dev("kill", "relay").unwrap();
     eventually("the error names the relay", || {
@@ -29,7 +30,8 @@ fn development_cluster_gets_the_real_cause_and_its_own_commands() {
     });
     for line in ["balance alice", "open bob", "partition show"] {
         let error = complaint(&ctl, line);
-        assert!(error.contains("bankctl dev start relay") && !error.contains("systemctl"), "{error}");
+        assert!(error.contains("bankctl dev start relay"), "{error}");
+        assert!(!error.contains("systemctl"), "{error}");
         assert!(!error.contains("members are missing"), "{error}");
     }
     assert!(complaint(&ctl, "open bob").contains("not connected to any relay"));
@@ -37,7 +39,8 @@ fn development_cluster_gets_the_real_cause_and_its_own_commands() {
 
     std::fs::remove_file(up.dir.join("n1.sock")).unwrap();
     let error = complaint(&ctl, "status");
-    assert!(error.contains("has been deleted") && error.contains("bankctl dev kill n1"), "{error}");
+    assert!(error.contains("has been deleted"), "{error}");
+    assert!(error.contains("bankctl dev kill n1"), "{error}");
     assert!(complaint(&ctl, "balance alice").contains("bankctl dev kill n1"));
 
     dev("start", "relay").unwrap();

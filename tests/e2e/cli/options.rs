@@ -195,12 +195,15 @@ type Definitions = BTreeMap<Vec<String>, BTreeMap<String, String>>;
 fn define(dir: &Path, path: Vec<String>, all: &mut Definitions) {
     // `bankctl -h` lists only the everyday commands.
     let flag = if path == ["bankctl"] { "--help" } else { "-h" };
-    let help = run(dir, &Vec::from_iter(path.iter().map(String::as_str).chain([flag]))).stdout;
-    let (help, mut heading, mut options) = (String::from_utf8(help).unwrap(), "", BTreeMap::new());
+    let help = run(dir, &path.iter().map(String::as_str).chain([flag]).collect::<Vec<_>>()).stdout;
+    let help = String::from_utf8(help).unwrap();
+    let mut heading = "";
+    let mut options = BTreeMap::new();
     assert!(help.contains("Usage:"), "{path:?}: {help}");
     for line in help.lines().filter(|line| !line.is_empty()) {
         let mut words = line.split_whitespace().skip_while(|word| word.len() == 3 && word.ends_with(','));
-        let (first, is_indented) = (words.next().unwrap_or_default(), line.starts_with("  "));
+        let first = words.next().unwrap_or_default();
+        let is_indented = line.starts_with("  ");
         let is_bankctl = path == ["bankctl"];
         if !is_indented {
             heading = line;
@@ -231,13 +234,14 @@ async fn ready(plan: Plan) -> Cluster {
 #[ignore = "slow"]
 async fn every_option_takes_effect_or_is_refused() {
     let cluster = ready(Plan { assets: &["EUR"], level: 3, ..Plan::new(1) }).await;
-    let (ctl, mut definitions) = (cluster.ctl(0), Definitions::new());
+    let ctl = cluster.ctl(0);
+    let mut definitions = Definitions::new();
     let dir = ctl.file("");
     std::fs::write(ctl.file("rows.csv"), "a0,a1,1\na1,a0,2\n").unwrap();
     std::fs::write(ctl.file("steps.json"), r#"{"steps":[{"op":"transfer","from":"a0","to":"a1","amount":"1"}]}"#)
         .unwrap();
     for line in ["--id paid", "--id held --pending 1h", "--id held-too --pending 1h"] {
-        ctl.json(&Vec::from_iter("transfer a0 a1 5".split(' ').chain(line.split(' ')))).unwrap();
+        ctl.json(&"transfer a0 a1 5".split(' ').chain(line.split(' ')).collect::<Vec<_>>()).unwrap();
     }
     for name in ["bankctl", "raftbankd", "raftbank-httpd", "raftbank-relayd"] {
         define(&dir, vec![name.to_owned()], &mut definitions);
@@ -247,7 +251,7 @@ async fn every_option_takes_effect_or_is_refused() {
     let mut unlisted = definitions.clone();
     let mut problems = Vec::new();
     for (number, Use { words, is_write, accepted }) in uses().iter().enumerate() {
-        let path = |length: usize| Vec::from_iter(words[..length].iter().map(|word| (*word).to_owned()));
+        let path = |length: usize| words[..length].iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
         let own = (1..=words.len()).rev().find(|length| definitions.contains_key(&path(*length))).unwrap();
         let mut stale = accepted.clone();
         // The options of a command's parents go before its name.
@@ -272,7 +276,8 @@ async fn every_option_takes_effect_or_is_refused() {
             continue;
         }
 
-        let (id, options) = (format!("--id=use-{number}"), &definitions[&path(own)]);
+        let id = format!("--id=use-{number}");
+        let options = &definitions[&path(own)];
         let write = |more: &[&str]| ctl.object(&[&words[1..], &[&*id], more].concat()).unwrap().1;
         ctl.run(&[&words[1..], &[&*id, "--dry-run"]].concat()).unwrap();
         let first = write(&[]);
@@ -289,12 +294,14 @@ async fn every_option_takes_effect_or_is_refused() {
         }
     }
     unlisted.retain(|_, options| !options.is_empty());
-    assert!(unlisted.is_empty() && problems.is_empty(), "not in USES: {unlisted:?}\n{}", problems.join("\n"));
+    assert!(unlisted.is_empty(), "not in USES: {unlisted:?}\n{}", problems.join("\n"));
+    assert!(problems.is_empty(), "not in USES: {unlisted:?}\n{}", problems.join("\n"));
 }
 
 #[tokio::test]
 async fn global_options_apply_in_any_position() {
-    let (one, other) = (ready(Plan::new(1)).await, ready(Plan::new(1)).await);
+    let one = ready(Plan::new(1)).await;
+    let other = ready(Plan::new(1)).await;
     let ctl = one.ctl(0);
     let socket = other.socket(0);
     let script = format!(
@@ -327,16 +334,19 @@ async fn an_empty_variable_moves_no_money() {
         "sweep a0 a1 --id --help",
         "open --dryrun",
     ] {
-        let (code, error) = ctl.object(&Vec::from_iter(line.split(' '))).unwrap();
-        assert!(code == 2 && error["next"].to_string().contains("write "), "{line}: {error}");
+        let (code, error) = ctl.object(&line.split(' ').collect::<Vec<_>>()).unwrap();
+        assert_eq!(code, 2, "{line}: {error}");
+        assert!(error["next"].to_string().contains("write "), "{line}: {error}");
         let output = ctl.run_with(&["shell"], line.as_bytes()).unwrap();
-        assert!(output.stdout.is_empty() && output.stderr.starts_with(b"error: "), "{line}: {output:?}");
+        assert!(output.stdout.is_empty(), "{line}: {output:?}");
+        assert!(output.stderr.starts_with(b"error: "), "{line}: {output:?}");
     }
     assert_eq!(height(), before);
     for name in ["raftbankd", "raftbank-httpd", "raftbank-relayd"] {
         let output = Command::new(program(name).unwrap()).args(["--config", "--check-config"]).output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(2) && error.contains("--config needs a value"), "{error}");
+        assert_eq!(output.status.code(), Some(2), "{error}");
+        assert!(error.contains("--config needs a value"), "{error}");
     }
 
     ctl.json(&["open", "--", "--odd"]).unwrap();
@@ -363,7 +373,7 @@ async fn no_output_replaces_a_file_of_another_kind() {
         "witness --keys keys --state -",
         "receipt paid --checkpoint note --request-out note",
     ] {
-        assert_eq!(ctl.fails(2, &Vec::from_iter(line.split(' '))).unwrap(), "bad_argument", "{line}");
+        assert_eq!(ctl.fails(2, &line.split(' ').collect::<Vec<_>>()).unwrap(), "bad_argument", "{line}");
     }
     assert_eq!(ctl.fails(2, &["dev", "add", "genesis"]).unwrap(), "bad_name");
     ctl.text(&["keys", "--since", "keys", "--out", "keys"]).unwrap();

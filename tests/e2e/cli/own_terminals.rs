@@ -148,7 +148,7 @@ fn unread_standard_error_costs_only_log_lines() {
 
     node.signal(libc::SIGTERM).unwrap();
     let lines = BufReader::new(node.stderr.take().unwrap()).lines().map(Result::unwrap);
-    let log = Vec::from_iter(lines.filter(|line| !line.contains("DEBUG"))).join("\n");
+    let log = lines.filter(|line| !line.contains("DEBUG")).collect::<Vec<_>>().join("\n");
     assert!(log.contains("log lines so far because standard error did not take them"), "{log}");
     assert!(log.ends_with("stopped on request"), "{log}");
 }

@@ -6,13 +6,13 @@ use raftbank_tests::terminal::Terminal;
 
 /// What the command leaves on a terminal of this width, without colours.
 fn screen(ctl: &Ctl, line: &str, columns: usize) -> String {
-    let command = ctl.command(&Vec::from_iter(line.split(' '))).unwrap();
+    let command = ctl.command(&line.split(' ').collect::<Vec<_>>()).unwrap();
     let (_, shown) = Terminal::start_sized(&command, columns, 24).unwrap().finish().unwrap();
     // On a busy machine, a status line is drawn and erased first.
     let shown = shown.rsplit("\x1b[2K").next().unwrap();
     let mut parts = shown.split("\x1b[");
     let plain = parts.next().unwrap().to_owned();
-    (plain + &String::from_iter(parts.map(|part| part.split_once('m').unwrap().1))).replace('\r', "")
+    (plain + &parts.map(|part| part.split_once('m').unwrap().1).collect::<String>()).replace('\r', "")
 }
 
 fn assert_fits(screen: &str, columns: usize, rows: usize) {
@@ -48,10 +48,12 @@ async fn tables_fit_and_shorten_nothing() {
     assert_fits(&screen(&ctl, "-h", 80), 80, 46);
     let help = screen(&ctl, "balance --help", 80);
     assert_fits(&help, 80, 36);
-    assert!(help.contains("--proof") && !help.contains("--relay-socket"), "{help}");
+    assert!(help.contains("--proof"), "{help}");
+    assert!(!help.contains("--relay-socket"), "{help}");
     let all = screen(&ctl, "--help", 80);
     assert_fits(&all, 80, usize::MAX);
-    assert!(all.contains("--relay-socket") && all.contains("verify-consistency"), "{all}");
+    assert!(all.contains("--relay-socket"), "{all}");
+    assert!(all.contains("verify-consistency"), "{all}");
 }
 
 #[test]
@@ -64,6 +66,7 @@ fn status_fits_one_screen_during_a_partition() {
     eventually("n1 reports its isolation", || ctl.text(&["status"]).unwrap().contains("1 of 3 voters are reachable"));
     let shown = screen(&ctl, "status", 80);
     assert_fits(&shown, 80, 23);
-    assert!(shown.starts_with("Available: ") && shown.contains("bankctl partition heal"), "{shown}");
+    assert!(shown.starts_with("Available: "), "{shown}");
+    assert!(shown.contains("bankctl partition heal"), "{shown}");
     assert!(ctl.text(&["status"]).unwrap().contains("\ncluster  "), "a pipe gets the details");
 }

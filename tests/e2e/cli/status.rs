@@ -70,7 +70,8 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
     watch.expect("balance  bob  1").unwrap();
     watch.press("\x03").unwrap();
     let append = messages.find(|line| line.ends_with(": block 1")).unwrap();
-    assert!(append.contains("accept: ballot") && !append.contains("n1"), "{append}");
+    assert!(append.contains("accept: ballot"), "{append}");
+    assert!(!append.contains("n1"), "{append}");
     eventually("n1 has no leader, but its status names one", || {
         let status = json(&up, "status");
         assert_eq!(column(&status, "height")[0], 0);
@@ -93,7 +94,8 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
 
     for read in ["totals a", "transfer alice bob 1 --dry-run"] {
         let error = run(&up, &format!("{read} --node n1 --timeout 1s")).stderr;
-        assert!(!error.is_empty() && !String::from_utf8_lossy(&error).contains("--local"), "{read} has no such flag");
+        assert!(!error.is_empty(), "{read} has no such flag");
+        assert!(!String::from_utf8_lossy(&error).contains("--local"), "{read} has no such flag");
     }
 
     // With this timeout, waiting for n1 would outlast the test.
@@ -115,7 +117,8 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
     assert!(json(&up, "status --node n9")["error"]["message"].as_str().unwrap().ends_with("found n1, n2, n3"));
     for _ in 0..2 {
         assert!(run(&up, "dev down").status.success());
-        assert!(!up.dir.join("n2.sock").exists() && up.dir.join("n2").exists());
+        assert!(!up.dir.join("n2.sock").exists());
+        assert!(up.dir.join("n2").exists());
     }
     assert_eq!(run(&up, "dev down --dir elsewhere").status.code(), Some(2));
     assert_eq!(run(&up, "status --node n2").status.code(), Some(4), "a node that is down keeps its name");
@@ -131,10 +134,10 @@ async fn limit_selects_the_newest_blocks_of_a_range() {
         ctl.json(&["deposit", "a0", "1"]).unwrap();
     }
     let heights = |flags: &str| {
-        let text = ctl.text(&Vec::from_iter("blocks -o jsonl".split(' ').chain(flags.split(' ')))).unwrap();
-        Vec::from_iter(
-            text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["height"].as_u64().unwrap()),
-        )
+        let text = ctl.text(&"blocks -o jsonl".split(' ').chain(flags.split(' ')).collect::<Vec<_>>()).unwrap();
+        text.lines()
+            .map(|line| serde_json::from_str::<Value>(line).unwrap()["height"].as_u64().unwrap())
+            .collect::<Vec<_>>()
     };
     assert_eq!(heights("--limit 2"), [4, 5]);
     assert_eq!(heights("--limit 2 --to 3"), [2, 3]);

@@ -42,18 +42,22 @@ async fn a_point_that_may_separate_thousands_is_refused_on_a_terminal_and_a_warn
         "overdraft a0 3.000",
     ] {
         let id = format!("--id={}", line.replace(' ', "_"));
-        let words = Vec::from_iter(line.split(' ').chain([&*id]));
+        let words: Vec<_> = line.split(' ').chain([&*id]).collect();
         let (code, shown) = on_terminal(&ctl, &words);
-        assert!(code == Some(2) && shown.contains("write 3.00 or 3000"), "{line}: {shown}");
+        assert_eq!(code, Some(2), "{line}: {shown}");
+        assert!(shown.contains("write 3.00 or 3000"), "{line}: {shown}");
         let output = ctl.run(&words).unwrap();
-        let (result, warning) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        assert!(output.status.success() && !result.contains("there before"), "{line}: {output:?}");
+        let result = String::from_utf8_lossy(&output.stdout);
+        let warning = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{line}: {output:?}");
+        assert!(!result.contains("there before"), "{line}: {output:?}");
         assert!(warning.contains("warning: the amount 3.000 is ambiguous"), "{line}: {warning}");
     }
     assert_eq!(on_terminal(&ctl, &["transfer", "a0", "a1", "1.9900"]).0, Some(0));
     let json = br#"{"steps":[{"op":"transfer","from":"a2","to":"a3","amount":"3.000","memo":null}],"date":null}"#;
     let output = ctl.run_with(&["transaction", "-", "--id", "json"], json).unwrap();
-    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    assert!(output.status.success(), "{output:?}");
+    assert!(output.stderr.is_empty(), "{output:?}");
 
     ctl.json(&["open", "house", "--overdraft", "unlimited"]).unwrap();
     for words in [&["balance", "house"][..], &["transfer", "house", "a0", "1", "--pending", "1h"]] {
@@ -67,7 +71,8 @@ async fn a_point_that_may_separate_thousands_is_refused_on_a_terminal_and_a_warn
 async fn no_error_and_no_value_controls_the_terminal() {
     const TEXT: &str = "\u{1b}]0;x\u{7}\u{9b}2J\u{202e}";
     let cluster = ready(Plan { level: 2, ..Plan::new(1) }).await;
-    let (ctl, flag) = (cluster.ctl(0), format!("--{TEXT}"));
+    let ctl = cluster.ctl(0);
+    let flag = format!("--{TEXT}");
     let steps = ctl.file("steps.json").display().to_string();
     std::fs::write(&steps, serde_json::json!({ "steps": [{ "op": TEXT }] }).to_string()).unwrap();
     ctl.json(&["put", "key", &format!("one\n\t{TEXT}")]).unwrap();
@@ -83,12 +88,14 @@ async fn no_error_and_no_value_controls_the_terminal() {
         &["get", "key"],
     ] {
         let (_, shown) = on_terminal(&ctl, words);
-        assert!(!shown.is_empty() && !shown.contains(['\u{1b}', '\u{7}', '\u{9b}', '\u{202e}']), "{shown:?}");
+        assert!(!shown.is_empty(), "{shown:?}");
+        assert!(!shown.contains(['\u{1b}', '\u{7}', '\u{9b}', '\u{202e}']), "{shown:?}");
     }
     assert!(on_terminal(&ctl, &["get", "key"]).1.starts_with("one\r\n\t\\u{1b}]0;x"));
     assert_eq!(ctl.text(&["get", "key"]).unwrap(), format!("one\n\t{TEXT}"));
     let echoed = ctl.run_with(&["shell"], format!("credit a0 1\ncredit a0 1 --memo {TEXT}\n").as_bytes()).unwrap();
-    assert!(!echoed.stderr.contains(&0x1b) && !echoed.stdout.contains(&0x1b), "{echoed:?}");
+    assert!(!echoed.stderr.contains(&0x1b), "{echoed:?}");
+    assert!(!echoed.stdout.contains(&0x1b), "{echoed:?}");
 }
 
 #[tokio::test]
@@ -110,7 +117,9 @@ async fn shell_shows_errors_in_red_and_users_escapes_as_text() {
     shell.expect("bank> ").unwrap();
     shell.press("\x04").unwrap();
     let (code, shown) = shell.finish().unwrap();
-    assert!(code == Some(0) && !shown.contains("\x1b[5m") && !shown.contains(r"\u{1b}[31m"), "{shown:?}");
+    assert_eq!(code, Some(0), "{shown:?}");
+    assert!(!shown.contains("\x1b[5m"), "{shown:?}");
+    assert!(!shown.contains(r"\u{1b}[31m"), "{shown:?}");
 }
 
 #[tokio::test]
@@ -142,7 +151,8 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
         batch.expect("[y/N] ").unwrap();
         batch.press(answer).unwrap();
         let (code, shown) = batch.finish().unwrap();
-        assert!(code == Some(exit_code) && shown.contains(result), "{shown}");
+        assert!(code == Some(exit_code), "{shown}");
+        assert!(shown.contains(result), "{shown}");
         assert_eq!(shown.contains("1 transfer totalling"), exit_code == 0, "{shown}");
     }
     ctl.json(&["transfer", "a0", "a1", "50", "--id", "paid"]).unwrap();
@@ -156,8 +166,9 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
         shell.press(typed).unwrap();
     }
     for line in ["refund paid --memo=3", "refund paid 1 --memo 3", "post held --amount 1 --id 3"] {
-        let output = ctl.run(&Vec::from_iter(line.split(' ').chain(["--dry-run"]))).unwrap();
-        assert!(output.status.success() && !String::from_utf8_lossy(&output.stderr).contains("warning"), "{output:?}");
+        let output = ctl.run(&line.split(' ').chain(["--dry-run"]).collect::<Vec<_>>()).unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert!(!String::from_utf8_lossy(&output.stderr).contains("warning"), "{output:?}");
     }
     for words in [["refund", "paid", "--memo", "3"], ["post", "held", "--id", "3.50"]] {
         let mut asking = terminal(&ctl, &words);
@@ -165,7 +176,8 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
         asking.press("\r").unwrap();
         assert_eq!(asking.finish().unwrap().0, Some(4));
         let output = ctl.run(&words).unwrap();
-        assert!(output.status.success() && !String::from_utf8_lossy(&output.stdout).contains("there before"));
+        assert!(output.status.success());
+        assert!(!String::from_utf8_lossy(&output.stdout).contains("there before"));
         assert!(String::from_utf8_lossy(&output.stderr).contains("Is a variable empty?"), "{output:?}");
     }
     let mut bench = terminal(&ctl, &["bench"]);
@@ -184,7 +196,7 @@ async fn interrupted_batch_says_what_it_paid_and_resumes() {
     let ctl = cluster.ctl(0).within("60s");
     ctl.json(&["open", "payer", "--overdraft", "unlimited"]).unwrap();
     ctl.json(&["open", "payee"]).unwrap();
-    let rows = String::from_iter((0..ROWS).map(|row| format!("payer,payee,2,row-{row}\n")));
+    let rows: String = (0..ROWS).map(|row| format!("payer,payee,2,row-{row}\n")).collect();
     std::fs::write(ctl.file("rows.csv"), rows).unwrap();
     let mut batch = terminal(&ctl, &["transfer", "--batch", "rows.csv"]);
     batch.expect(&format!("/{ROWS} transfers")).unwrap();

@@ -55,15 +55,21 @@ async fn reverted_member_stays_out_until_it_is_rebuilt() {
     assert!(finding(&cluster.node(2), "node.copy").await.message.contains("runs from an old copy of n3"));
 
     // Now only its own data directory remembers.
-    (0..3).for_each(|node| cluster.kill_node(node).unwrap());
-    (0..3).for_each(|node| cluster.start_node(node).unwrap());
+    for node in 0..3 {
+        cluster.kill_node(node).unwrap();
+    }
+    for node in 0..3 {
+        cluster.start_node(node).unwrap();
+    }
     let reported = finding(&cluster.node(0), "cluster.copy").await;
-    assert!(reported.message.contains("127.") && reported.remedy.unwrap().contains("cluster add n3="));
+    assert!(reported.message.contains("127."));
+    assert!(reported.remedy.unwrap().contains("cluster add n3="));
     let (exit_code, refusal) = cluster.ctl(2).object(&["transfer", "a0", "a1", "1"]).unwrap();
     assert_eq!((exit_code, refusal["error"]["code"].as_str()), (4, Some("fenced")));
     let doctor = cluster.ctl(2).run(&["doctor"]).unwrap();
     let advice = String::from_utf8_lossy(&doctor.stdout);
-    assert!(advice.contains("node.copy") && !advice.contains("cluster relays"), "{advice}");
+    assert!(advice.contains("node.copy"), "{advice}");
+    assert!(!advice.contains("cluster relays"), "{advice}");
 
     cluster.kill_node(2).unwrap();
     fs::remove_dir_all(cluster.data(2)).unwrap();
@@ -109,16 +115,22 @@ async fn members_that_are_reverted_together_go_on() {
         cluster.kill_node(node).unwrap();
         copy(&cluster.data(node), &cluster.file(image));
     }
-    (0..2).for_each(|node| cluster.start_node(node).unwrap());
+    for node in 0..2 {
+        cluster.start_node(node).unwrap();
+    }
     cluster.converged().await.unwrap();
     pay(&cluster, 2);
-    (0..3).for_each(|node| cluster.kill_node(node).unwrap());
+    for node in 0..3 {
+        cluster.kill_node(node).unwrap();
+    }
     for (node, image) in images.into_iter().enumerate() {
         revert(&cluster, node, image);
         cluster.start_node(node).unwrap();
     }
     cluster.converged().await.unwrap();
-    (0..3).for_each(|node| pay(&cluster, node));
+    for node in 0..3 {
+        pay(&cluster, node);
+    }
     assert_eq!(cluster.ctl(2).json(&["balance", "a1"]).unwrap()["balance"], "1000004");
 }
 

@@ -44,7 +44,7 @@ impl Case<'_> {
 
     fn check_command(&self, line: &str, is_final: bool) {
         let line = self.fill(line) + " --json";
-        let words = Vec::from_iter(line.split_whitespace());
+        let words: Vec<_> = line.split_whitespace().collect();
         if words[0] == "watch" && self.state == "minority" {
             let mut watch = raftbank_tests::terminal::Terminal::start(&self.ctl.command(&words).unwrap()).unwrap();
             watch.expect(r#""stale":true"#).unwrap();
@@ -85,7 +85,7 @@ impl Case<'_> {
 
     /// Concurrently, because most requests to a minority wait for their timeout.
     fn check_all(&self) {
-        let mut routes = BTreeSet::from_iter(PAGES.split(' ').map(|page| ("GET".to_owned(), page.to_owned())));
+        let mut routes: BTreeSet<_> = PAGES.split(' ').map(|page| ("GET".to_owned(), page.to_owned())).collect();
         for (template, methods) in self.ask("GET", "/openapi.json", None).json["paths"].as_object().unwrap() {
             let path = template.replace("{account}", "a1").replace("{height}", "HEIGHT") + query_of(template);
             for method in methods.as_object().unwrap().keys() {
@@ -104,8 +104,12 @@ impl Case<'_> {
                 scope.spawn(|| self.check_command(line, false));
             }
         });
-        large.iter().for_each(|(method, path)| self.check_route(method, path));
-        FINAL_READS.split("; ").for_each(|line| self.check_command(line, self.state == "minority"));
+        for (method, path) in &large {
+            self.check_route(method, path);
+        }
+        for line in FINAL_READS.split("; ") {
+            self.check_command(line, self.state == "minority");
+        }
     }
 }
 
@@ -145,7 +149,7 @@ fn pay(cluster: &Cluster, id: &str) -> u64 {
 #[tokio::test]
 async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     let reads = READS.split("; ").filter_map(|line| line.split(' ').next());
-    let classified = BTreeSet::from_iter(reads.chain(OTHER_COMMANDS.split_whitespace()));
+    let classified: BTreeSet<_> = reads.chain(OTHER_COMMANDS.split_whitespace()).collect();
     assert_eq!(classified, bankctl::command().get_subcommands().map(|command| command.get_name()).collect());
 
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
@@ -200,7 +204,11 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     cluster.kill_node(2).unwrap();
     revert(&cluster, 2, "genuine");
     cluster.start_node(2).unwrap();
-    let forgotten = |cluster: &Cluster| ["forked", "2", "3", "4", "5"].iter().for_each(|id| _ = pay(cluster, id));
+    let forgotten = |cluster: &Cluster| {
+        for id in &["forked", "2", "3", "4", "5"] {
+            _ = pay(cluster, id);
+        }
+    };
     let common = fork(&mut cluster, forgotten, &[("forked-missed", "1")]).await;
     cluster.start_node(2).unwrap();
     finding(&cluster.node(2), "cluster.forked").await;

@@ -35,7 +35,9 @@ pub async fn fork(cluster: &mut Cluster, forgotten: impl FnOnce(&Cluster), new_p
     forgotten(cluster);
     cluster.converged().await.unwrap();
     cluster.stop_node(2).await.unwrap();
-    (0..2).for_each(|node| cluster.kill_node(node).unwrap());
+    for node in 0..2 {
+        cluster.kill_node(node).unwrap();
+    }
     for (node, image) in IMAGES.into_iter().enumerate() {
         revert(cluster, node, image);
         cluster.start_node(node).unwrap();
@@ -71,7 +73,8 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
     for node in [0, 2] {
         let doctor = cluster.ctl(node).run(&["doctor"]).unwrap();
         let advice = String::from_utf8_lossy(&doctor.stdout);
-        assert!(advice.contains("Forked ledger") && !advice.contains("disk that keeps up"), "{advice}");
+        assert!(advice.contains("Forked ledger"), "{advice}");
+        assert!(!advice.contains("disk that keeps up"), "{advice}");
         assert_eq!(doctor.status.code(), Some(1));
     }
 
@@ -87,7 +90,7 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
     assert_eq!((exit_code, &diff["first_different_block"]["height"]), (6, &json!(common + 1)));
     assert_eq!(diff["first_different_block"]["suspects"], json!([null, null]));
     let row = |row: &Value| json!([row["side"], row["request"]["id"], row["id_used_on_other_side"]]);
-    let rows = Value::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(row));
+    let rows: Value = diff["only_on_one_side"].as_array().unwrap().iter().map(row).collect();
     let expected = json!([
         [0, "reused", true],
         [0, "new", false],
@@ -97,7 +100,8 @@ async fn fork_is_named_on_both_sides_and_the_runbook_ends_it() {
     ]);
     assert_eq!(rows, expected);
     let text = String::from_utf8(cluster.ctl(0).run(&["diff", &sides[0], &sides[1]]).unwrap().stdout).unwrap();
-    assert!(text.contains("a0 -> a1  10  id lost\n") && text.ends_with("  2 requests\n"), "{text}");
+    assert!(text.contains("a0 -> a1  10  id lost\n"), "{text}");
+    assert!(text.ends_with("  2 requests\n"), "{text}");
 
     fs::rename(cluster.data(2), cluster.file("n3.forked")).unwrap();
     cluster.admit(2, 0).await.unwrap();
@@ -136,7 +140,7 @@ async fn diff_lists_the_lost_payments_before_the_reverted_quorum_has_paid() {
     finding(&cluster.node(2), "cluster.forked").await;
     let sides = [cluster.socket(0), cluster.socket(2)].map(|side| side.display().to_string());
     let (exit_code, diff) = cluster.ctl(0).object(&["diff", &sides[0], &sides[1]]).unwrap();
-    let ids = Vec::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]));
+    let ids: Vec<_> = diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]).collect();
     assert_eq!((exit_code, json!(ids)), (6, json!(["lost", "also-lost"])));
 }
 
@@ -148,7 +152,7 @@ async fn diff_lists_equal_requests_that_moved_different_amounts() {
              refund sweep --id refund\nhold a0 a1 3 --id same\ncapture same --id same-capture"
         );
         for line in script.lines() {
-            cluster.ctl(0).text(&Vec::from_iter(line.split(' '))).unwrap();
+            cluster.ctl(0).text(&line.split(' ').collect::<Vec<_>>()).unwrap();
         }
     };
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
@@ -158,7 +162,7 @@ async fn diff_lists_equal_requests_that_moved_different_amounts() {
     let sides = [cluster.socket(0), cluster.data(2)].map(|side| side.display().to_string());
     let command = ["diff", &sides[0], &sides[1]];
     let (_, diff) = cluster.ctl(0).object(&command).unwrap();
-    let ids = Vec::from_iter(diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]));
+    let ids: Vec<_> = diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]).collect();
     assert_eq!(ids, ["hold", "capture", "sweep", "refund"].repeat(2));
     let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
     for row in ["all of hold; a0 -> shop  40  id capture", "shop -> a1  40  id sweep", "shop -> a1  10  id sweep"] {
@@ -168,7 +172,7 @@ async fn diff_lists_equal_requests_that_moved_different_amounts() {
 
 #[tokio::test]
 async fn diff_marks_what_acts_on_an_id_that_the_other_side_has_reused() {
-    let run = |cluster: &Cluster, line: &str| cluster.ctl(0).text(&Vec::from_iter(line.split(' '))).unwrap();
+    let run = |cluster: &Cluster, line: &str| cluster.ctl(0).text(&line.split(' ').collect::<Vec<_>>()).unwrap();
     let hold_in_transaction = |cluster: &Cluster, id: &str, amount: &str| {
         let step =
             json!({"op": "hold", "id": "held", "from": "a0", "to": "a1", "amount": amount, "expires_in_s": 3_600});
@@ -193,7 +197,7 @@ async fn diff_marks_what_acts_on_an_id_that_the_other_side_has_reused() {
     let (_, diff) = cluster.ctl(0).object(&command).unwrap();
     let marked =
         diff["only_on_one_side"].as_array().unwrap().iter().filter(|row| row["ambiguous_targets"] != json!([]));
-    let marked = Value::from_iter(marked.map(|row| json!([row["request"]["id"], row["ambiguous_targets"]])));
+    let marked: Value = marked.map(|row| json!([row["request"]["id"], row["ambiguous_targets"]])).collect();
     assert_eq!(marked, json!([["refund-reused", ["reused"]], ["void", ["held"]]]));
     let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
     assert!(text.contains("id refund-reused  (reused is another request on the other side)\n"), "{text}");
@@ -203,7 +207,7 @@ async fn diff_marks_what_acts_on_an_id_that_the_other_side_has_reused() {
 async fn diff_marks_requests_that_may_be_retries() {
     let run = |cluster: &Cluster, script: &str| {
         for line in script.lines() {
-            cluster.ctl(0).text(&Vec::from_iter(line.split_whitespace())).unwrap();
+            cluster.ctl(0).text(&line.split_whitespace().collect::<Vec<_>>()).unwrap();
         }
     };
     let common = "hold a0 a1 50 --id stay
@@ -248,7 +252,7 @@ async fn diff_marks_requests_that_may_be_retries() {
         ["paid", [], [], true],
         ["another", [], [], false],
     ]);
-    assert_eq!(Value::from_iter(marks), expected);
+    assert_eq!(marks.collect::<Value>(), expected);
     let text = String::from_utf8(cluster.ctl(0).run(&command).unwrap().stdout).unwrap();
     assert!(text.contains("id night  (the other side has also captured stay)\n"), "{text}");
     assert!(text.contains("id return  (the other side has also refunded order)\n"), "{text}");

@@ -42,7 +42,8 @@ async fn leadership_transfers_under_load_lose_no_payment() {
 #[tokio::test]
 async fn transfer_to_an_ineligible_node_is_refused_with_the_reason() {
     let (mut cluster, leader) = cluster().await;
-    let (stopped, via) = ((leader + 1) % 3, (leader + 2) % 3);
+    let stopped = (leader + 1) % 3;
+    let via = (leader + 2) % 3;
     let ctl = cluster.ctl(via);
     assert_eq!(ctl.fails(3, &["lead", "n9"]).unwrap(), "unknown_member");
     assert_eq!(ctl.fails(2, &["lead", "no/name"]).unwrap(), "bad_name");
@@ -61,7 +62,8 @@ async fn transfer_to_an_ineligible_node_is_refused_with_the_reason() {
 #[tokio::test]
 async fn queue_shows_requests_that_a_partition_blocks() {
     let (mut cluster, leader) = cluster().await;
-    let (alone, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let alone = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     let ctl = cluster.ctl(alone);
     let is_empty =
         |ctl: &raftbank_tests::ctl::Ctl| ctl.text(&["queue"]).unwrap() == format!("nothing waits at {}\n", name(alone));
@@ -84,10 +86,8 @@ async fn queue_shows_requests_that_a_partition_blocks() {
     assert!(row["waited_ms"].is_u64());
     let table = ctl.text(&["queue"]).unwrap();
     let line = table.lines().nth(1).unwrap();
-    assert!(
-        line.starts_with("rent  transfer  a0 -> a1  7  \"May\"") && line.ends_with("waits for a leader"),
-        "{table}"
-    );
+    assert!(line.starts_with("rent  transfer  a0 -> a1  7  \"May\""), "{table}");
+    assert!(line.ends_with("waits for a leader"), "{table}");
 
     heal(&cluster).await.unwrap();
     let output = waiting.wait_with_output().unwrap();
@@ -106,7 +106,8 @@ async fn keys_are_listed_over_several_pages() {
     let (cluster, leader) = cluster().await;
     let mut many = Many::default();
     for number in 0..2_100 {
-        let (id, key) = (format!("put-{number}"), format!("price/{number:04}"));
+        let id = format!("put-{number}");
+        let key = format!("price/{number:04}");
         let operation = Operation::Put { key: key.into_bytes(), value: vec![b'x'; number % 10] };
         let request = Request::new(RequestId::parse(&id).unwrap(), operation).unwrap();
         assert!(many.push(&request.encode()));

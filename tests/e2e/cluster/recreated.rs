@@ -42,9 +42,12 @@ fn join(cluster: &Cluster, node: usize, file: &Path, copy: Option<&Path>) -> Out
 #[track_caller]
 fn assert_refused(cluster: &Cluster, node: usize, output: &Output, cause: &str) {
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && said.contains(cause) && said.contains("member add"), "{output:?}");
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(said.contains(cause), "{output:?}");
+    assert!(said.contains("member add"), "{output:?}");
     let data = cluster.data(node);
-    assert!(!data.exists() && !data.with_extension("data.joining").exists());
+    assert!(!data.exists());
+    assert!(!data.with_extension("data.joining").exists());
 }
 
 #[tokio::test]

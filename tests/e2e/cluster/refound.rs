@@ -19,7 +19,9 @@ fn kept_directory(cluster: &Cluster, node: usize) -> PathBuf {
 #[track_caller]
 fn assert_refused(output: &Output, evidence: &str) {
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && said.contains(evidence) && said.contains("--force"), "{output:?}");
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(said.contains(evidence), "{output:?}");
+    assert!(said.contains("--force"), "{output:?}");
 }
 
 /// Three nodes that have all stored a payment, and their leader.
@@ -45,7 +47,8 @@ async fn refound_beside_a_leader_needs_force() {
 
     cluster.stop_node(stopped).await.unwrap();
     let forced = refound(&cluster, stopped, &["--force"]);
-    assert!(forced.status.success() && kept_directory(&cluster, stopped).exists(), "{forced:?}");
+    assert!(forced.status.success(), "{forced:?}");
+    assert!(kept_directory(&cluster, stopped).exists(), "{forced:?}");
 }
 
 #[tokio::test]
@@ -67,10 +70,12 @@ async fn stopped_member_reports_a_survivor_with_more_blocks() {
         cluster.kill_node((leader + offset) % 5).unwrap();
     }
     let report = report(&cluster);
-    let reachable = Vec::from_iter(report.peers.iter().filter(|peer| peer.is_reachable));
+    let reachable: Vec<_> = report.peers.iter().filter(|peer| peer.is_reachable).collect();
     assert_eq!((&report.leader, report.peers.len(), reachable.len()), (&None, 4, 1), "{report:?}");
     let end = reachable[0].end.unwrap();
-    assert!(reachable[0].name == name(leader) && end.is_ahead_of(&report.end) && end.time_ms.is_some(), "{report:?}");
+    assert!(reachable[0].name == name(leader), "{report:?}");
+    assert!(end.is_ahead_of(&report.end), "{report:?}");
+    assert!(end.time_ms.is_some(), "{report:?}");
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use raftbank_tests::ctl::Ctl;
 use serde_json::{Value, json};
 
 fn run(ctl: &Ctl, line: &str) -> Value {
-    ctl.object(&Vec::from_iter(line.split(' '))).unwrap().1
+    ctl.object(&line.split(' ').collect::<Vec<_>>()).unwrap().1
 }
 
 /// The code of a refusal, or `committed`, with the `duplicate` flag.
@@ -25,8 +25,10 @@ fn outcome(object: &Value) -> (&str, Option<bool>) {
 async fn follower_that_is_behind_refunds_the_rest_and_reports_the_freeze() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (behind, third) = ((leader + 1) % 3, (leader + 2) % 3);
-    let (ctl, at_follower) = (cluster.ctl(leader), cluster.ctl(behind));
+    let behind = (leader + 1) % 3;
+    let third = (leader + 2) % 3;
+    let ctl = cluster.ctl(leader);
+    let at_follower = cluster.ctl(behind);
     std::fs::write(ctl.file("legs.csv"), "a0,a1,10\na0,a2,10\n").unwrap();
     run(&ctl, &format!("linked {} --id cart", ctl.file("legs.csv").display()));
     for line in ["open shop", "close shop"] {
@@ -58,11 +60,13 @@ async fn follower_that_is_behind_refunds_the_rest_and_reports_the_freeze() {
 
 /// A socket at which node 0 announces feature level 2, as 0.3.0 does. Clients then send it no request of level 3.
 fn as_old_node(cluster: &Cluster) -> PathBuf {
-    let (path, socket) = (cluster.file("old.sock"), cluster.socket(0));
+    let path = cluster.file("old.sock");
+    let socket = cluster.socket(0);
     let listener = UnixListener::bind(&path).unwrap();
     let serve = move |mut client: UnixStream| -> io::Result<u64> {
         let mut node = UnixStream::connect(&socket)?;
-        let (mut requests, mut to_node) = (client.try_clone()?, node.try_clone()?);
+        let mut requests = client.try_clone()?;
+        let mut to_node = node.try_clone()?;
         thread::spawn(move || io::copy(&mut requests, &mut to_node).and(to_node.shutdown(std::net::Shutdown::Both)));
         let mut length = [0; 4];
         node.read_exact(&mut length)?;
@@ -88,7 +92,8 @@ fn as_old_node(cluster: &Cluster) -> PathBuf {
 async fn old_node_takes_every_refund_and_a_retry_across_its_upgrade_gets_the_first_outcome() {
     let mut cluster = Cluster::start(Plan { level: 2, ..Plan::new(1) }).await.unwrap();
     cluster.leader().await.unwrap();
-    let (new, old) = (cluster.ctl(0), Ctl::new(&as_old_node(&cluster), &cluster.relay_socket(), cluster.dir()));
+    let new = cluster.ctl(0);
+    let old = Ctl::new(&as_old_node(&cluster), &cluster.relay_socket(), cluster.dir());
     std::fs::write(old.file("legs.csv"), "a0,a1,10\na0,a2,10\n").unwrap();
     let legs = format!("linked {} --id cart", old.file("legs.csv").display());
     let lines = [

@@ -27,7 +27,8 @@ async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -
     ensure!(load.progress(300, PATIENCE).await, "no progress\n{}", cluster.logs());
     history::check(&mut cluster, &load.finish().await?).await?;
 
-    let (mut refunds, mut excessive) = (0, 0);
+    let mut refunds = 0;
+    let mut excessive = 0;
     let mut kinds = BTreeSet::new();
     for bytes in history::blocks(&cluster.node(0)).await? {
         for entry in Block::decode(&bytes)?.entries {

@@ -23,7 +23,8 @@ async fn finalize_is_idempotent_and_survives_restarts() {
     let mut cluster =
         Cluster::start(Plan { level: 1, timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (via, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let via = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     let ctl = cluster.ctl(via);
     let all_reachable =
         |status: &Value| status["members"].as_array().unwrap().iter().all(|member| member["reachable"] == true);

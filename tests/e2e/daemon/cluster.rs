@@ -37,7 +37,9 @@ async fn transfer_replicates_and_survives_a_clean_restart() {
         let object: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!((&object["ok"], &object["height"], &object["blocks"]), (&true.into(), &1.into(), &2.into()));
     }
-    (0..3).for_each(|number| cluster.start(number));
+    for number in 0..3 {
+        cluster.start(number);
+    }
     assert_eq!(cluster.balance(1, "bob").await, 30);
     // A retry returns the original outcome and position.
     let again = cluster.write(2, "t-1", transfer("alice", "bob", 30)).await;

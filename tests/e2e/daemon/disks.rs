@@ -41,7 +41,8 @@ async fn assert_exit_7(cluster: &mut Fixture, disk: &Disk, word: &str) {
     let log = cluster.log(0);
     let last = log.lines().rfind(|line| line.contains("exit_code")).unwrap_or_default().to_owned();
     assert_eq!(code, 7, "{log}");
-    assert!(last.contains(word) && last.contains("disk/n1"), "{last}");
+    assert!(last.contains(word), "{last}");
+    assert!(last.contains("disk/n1"), "{last}");
     assert!(!log.contains("panicked"), "{log}");
     assert!(!disk.mount.join("n1/corrupt").exists(), "{log}");
 }
@@ -262,7 +263,8 @@ async fn failed_background_write_exits_with_7_promptly() {
         assert!(responded.is_empty(), "acknowledged after a write had failed: {responded:?}");
         let log = cluster.log(0);
         let last = log.lines().rfind(|line| line.contains("exit_code")).unwrap_or_default();
-        assert!(last.contains("Input/output error") && last.contains("the disk failed"), "{last}");
+        assert!(last.contains("Input/output error"), "{last}");
+        assert!(last.contains("the disk failed"), "{last}");
         // Well before the minute after which the node gives up on a sync.
         assert!(took < PATIENCE, "{took:?}\n{log}");
     }
@@ -300,13 +302,15 @@ async fn backups_leave_room_to_restart_and_are_pruned_without_a_node() {
     fs::write(disk.mount.join("ballast"), vec![1; 100 << 20]).unwrap();
     cluster.pay(0, "later").await;
     let (exit_code, refused) = ctl.object(&rotate).unwrap();
-    assert!(exit_code == 1 && refused.to_string().contains("so that the node can restart"), "{refused}");
+    assert_eq!(exit_code, 1, "{refused}");
+    assert!(refused.to_string().contains("so that the node can restart"), "{refused}");
     ctl.json(&["backup", "on-another-disk"]).unwrap();
     assert!(ctl.json(&["status"]).unwrap()["findings"].to_string().contains("disk.space"));
 
     cluster.kill_node(0).unwrap();
     fs::write(disk.mount.join("rest"), vec![1; 100 << 20]).unwrap_err();
     let pruned = ctl.json(&["backup", "prune", "disk/backups", "--keep", "1"]).unwrap();
-    assert!(pruned["kept"] == 1 && pruned["pruned"].as_array().unwrap().len() == 2, "{pruned}");
+    assert_eq!(pruned["kept"], 1, "{pruned}");
+    assert_eq!(pruned["pruned"].as_array().unwrap().len(), 2, "{pruned}");
     ctl.json(&["backup", "verify", "disk/backups"]).unwrap();
 }

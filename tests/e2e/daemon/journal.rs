@@ -66,7 +66,8 @@ impl Journal {
 fn entry(mut bytes: &[u8]) -> BTreeMap<String, String> {
     let mut fields = BTreeMap::new();
     while let Some(end) = bytes.iter().position(|byte| *byte == b'\n') {
-        let (line, rest) = (&bytes[..end], &bytes[end + 1..]);
+        let line = &bytes[..end];
+        let rest = &bytes[end + 1..];
         let line = String::from_utf8_lossy(line).into_owned();
         if let Some((name, value)) = line.split_once('=') {
             fields.insert(name.to_owned(), value.to_owned());

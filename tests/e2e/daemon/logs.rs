@@ -25,7 +25,8 @@ async fn descriptor_exhaustion_is_reported_to_clients_and_logged_once() {
         }
         assert!(clients.len() < FILES_MAX, "there is a limit");
     };
-    assert!(reason.contains("Too many open files") && reason.contains("LimitNOFILE="), "{reason}");
+    assert!(reason.contains("Too many open files"), "{reason}");
+    assert!(reason.contains("LimitNOFILE="), "{reason}");
     for _ in 0..20 {
         let refused = NodeConnection::connect(cluster.socket(0), POLL_TIMEOUT).await.expect_err("no room");
         assert!(matches!(&refused, ClientError::Refused { message, .. } if *message == reason), "{refused:?}");
@@ -38,7 +39,8 @@ async fn descriptor_exhaustion_is_reported_to_clients_and_logged_once() {
     cluster.stop(0).await;
     let log = cluster.log(0);
     let lines: Vec<&str> = log.lines().filter(|line| line.contains("cannot accept a client connection")).collect();
-    assert!(lines.len() == 2 && lines[1].contains("more like this"), "{log}");
+    assert_eq!(lines.len(), 2, "{log}");
+    assert!(lines[1].contains("more like this"), "{log}");
 }
 
 #[tokio::test]

@@ -162,7 +162,8 @@ async fn tools_follow_a_linked_data_directory() {
     assert_exit(&cluster.output(0, &import), 2, &["check that its disk is mounted"]);
     fs::create_dir(&target).unwrap();
     assert_exit(&cluster.output(0, &import), 0, &[]);
-    assert!(link.is_symlink() && target.join("meta").exists());
+    assert!(link.is_symlink());
+    assert!(target.join("meta").exists());
     assert_serves_all_payments(&mut cluster).await;
 }
 
@@ -179,7 +180,8 @@ async fn refound_works_inside_a_mount_point() {
     run(Command::new("cp").arg("-a").arg(files.join(".")).arg(&data));
     let kept = data.join("before-refounding");
     assert_exit(&cluster.output(0, &REFOUND), 0, &[kept.to_str().unwrap()]);
-    assert!(kept.join("meta").exists() && data.join("lost+found").exists());
+    assert!(kept.join("meta").exists());
+    assert!(data.join("lost+found").exists());
     assert_exit(&cluster.output(0, &REFOUND), 2, &["left over from an earlier --refound"]);
     assert_serves_all_payments(&mut cluster).await;
 }

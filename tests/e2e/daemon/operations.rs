@@ -23,10 +23,13 @@ async fn sighup_reloads_the_log_level_and_directory() {
 
     let file = std::fs::read_dir(&dir).unwrap().next().expect("a file").unwrap().path();
     let text = std::fs::read_to_string(file).unwrap();
-    assert!(text.contains("before=99 after=98") && text.contains("stopped on request"), "{text}");
+    assert!(text.contains("before=99 after=98"), "{text}");
+    assert!(text.contains("stopped on request"), "{text}");
     // Blocks that no info line has reported are summarized at shutdown.
-    let (all, summary) = (cluster.log(0), "blocks committed blocks=2 requests=2 height=2");
-    assert!(!all.contains("block committed height=1") && all.contains(summary), "{all}");
+    let all = cluster.log(0);
+    let summary = "blocks committed blocks=2 requests=2 height=2";
+    assert!(!all.contains("block committed height=1"), "{all}");
+    assert!(all.contains(summary), "{all}");
 }
 
 #[tokio::test]

@@ -119,7 +119,8 @@ async fn newer_data_format_is_refused_and_left_unmodified() {
     std::fs::write(&meta, bytes).unwrap();
 
     let before = snapshot(&cluster.data(0));
-    let (of, known) = (format!("has format {other}"), "written by a newer version".to_owned());
+    let of = format!("has format {other}");
+    let known = "written by a newer version".to_owned();
     let words = [&of[..], &known, "member add", "the directory was not modified"];
     let data = cluster.data(0).display().to_string();
     for (arguments, words) in [

@@ -12,9 +12,11 @@ async fn node_notifies_readiness_role_and_shutdown() {
     let supervisor = Supervisor::bind();
     cluster.start_with(0, &[supervisor.variable()]);
     let loading = supervisor.receive();
-    assert!(loading.contains("EXTEND_TIMEOUT_USEC=3") && loading.contains("STATUS=loading: opening "), "{loading}");
+    assert!(loading.contains("EXTEND_TIMEOUT_USEC=3"), "{loading}");
+    assert!(loading.contains("STATUS=loading: opening "), "{loading}");
     let ready = supervisor.wait_for("READY=1");
-    assert!(ready.contains("STATUS=leader, term ") && ready.contains(", height 0"), "{ready}");
+    assert!(ready.contains("STATUS=leader, term "), "{ready}");
+    assert!(ready.contains(", height 0"), "{ready}");
     cluster.pay(0, "s-1").await;
     let status = supervisor.wait_for(", height 1");
     assert!(status.contains("STATUS=leader, term "), "{status}");

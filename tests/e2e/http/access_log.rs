@@ -17,7 +17,7 @@ fn lines(cluster: &Cluster, count: usize) -> Vec<String> {
     let read = || {
         let log = fs::read_to_string(cluster.file("httpd.log")).unwrap();
         let lines = log.lines().filter_map(|line| line.split_once(" access: request "));
-        Vec::from_iter(lines.map(|(_, fields)| fields.to_owned()).filter(|line| !line.contains("/readyz")))
+        lines.map(|(_, fields)| fields.to_owned()).filter(|line| !line.contains("/readyz")).collect::<Vec<_>>()
     };
     eventually("the log has its lines", || read().len() >= count);
     read()
@@ -47,7 +47,9 @@ async fn every_request_has_a_line_without_secrets() {
         gateway.ask("", &format!("GET {path}"), &[("x-request-id", &secret)], None).unwrap();
     }
     // More than the log lets pass of any other message.
-    (0..120).for_each(|_| drop(gateway.ask("", "GET /healthz", &[], None).unwrap()));
+    for _ in 0..120 {
+        drop(gateway.ask("", "GET /healthz", &[], None).unwrap());
+    }
 
     let lines = lines(&cluster, 124);
     let (start, rest) = lines[0].split_once(" duration_ms=").unwrap();
@@ -79,7 +81,8 @@ async fn logins_and_bulk_reads_are_always_logged() {
     let expected = [(true, "/v1/export status=200"), (false, "/login status=401"), (true, "/login status=303")];
     assert_eq!(lines.len(), expected.len(), "{lines:?}");
     for (line, (has_token, route)) in lines.iter().zip(expected) {
-        assert!(line.starts_with("token=\"auditor\"") == has_token && line.contains(route), "{line}");
+        assert!(line.starts_with("token=\"auditor\"") == has_token, "{line}");
+        assert!(line.contains(route), "{line}");
     }
 
     for (at, (path, forwarded, address)) in [
@@ -108,7 +111,9 @@ async fn log_that_nobody_reads_delays_no_payment() {
     let secret = gateway.token(&["add", "shop", "--role", "pay"]).unwrap();
     // Twice what a pipe holds.
     let long = "\u{202e}".repeat(128);
-    (0..120).for_each(|_| drop(gateway.ask("", "GET /healthz", &[("x-request-id", &long)], None).unwrap()));
+    for _ in 0..120 {
+        drop(gateway.ask("", "GET /healthz", &[("x-request-id", &long)], None).unwrap());
+    }
     assert_eq!(gateway.ask("wrong", "GET /v1/status", &[], None).unwrap().status, 401, "which is a warning");
     assert_eq!(gateway.write(&secret, "/v1/transfers", "p", &transfer("a0", "a1", "1")).unwrap().status, 201);
 }

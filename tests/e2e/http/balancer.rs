@@ -55,7 +55,7 @@ async fn evicted_connection_delivers_its_last_response() {
     rustix::net::sockopt::set_socket_recv_buffer_size(&slow, 4_096).unwrap();
     write!(slow, "GET /openapi.json HTTP/1.1\r\nhost: bank\r\n\r\n").unwrap();
     slow.peek(&mut [0]).unwrap();
-    let _others = Vec::from_iter((0..2_100).map(|_| api.gateway.connect().unwrap()));
+    let _others: Vec<_> = (0..2_100).map(|_| api.gateway.connect().unwrap()).collect();
     assert_eq!(api.get("/healthz").status, 200);
 
     let mut response = Vec::new();

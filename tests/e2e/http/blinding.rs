@@ -9,7 +9,8 @@ use super::{Api, linked, transfer};
 #[tokio::test]
 async fn a_narrow_token_gets_proofs_once_they_disclose_nothing() {
     let api = Api::start(Plan { level: 2, ..Plan::new(1) }).await;
-    let (spend, read) = (api.add_token("c --role spend --account a0"), api.add_token("r --role read --account a0"));
+    let spend = api.add_token("c --role spend --account a0");
+    let read = api.add_token("r --role read --account a0");
     let statuses = |path: &str| [&spend, &read, &api.token].map(|token| api.get_as(token, path).status);
     let early = api.commit("/v1/transfers", "early", &transfer("a1", "a0", "5"))["height"].clone();
     assert_eq!(statuses("/v1/accounts/a0/proof"), [403, 200, 200]);

@@ -12,7 +12,8 @@ async fn only_an_audit_token_gets_the_chain_as_bankctl_exports_it() {
         api.commit("/v1/transfers", &number.to_string(), &with(transfer("a0", "a1", "1"), "memo", "größe \"}"));
     }
     api.commit("/v1/transfers/linked", "cart", &linked(&[("a0", "a1", "3"), ("a1", "a2", "1")]));
-    let (auditor, ctl) = (api.add_token("auditor --role audit"), api.cluster.ctl(0));
+    let auditor = api.add_token("auditor --role audit");
+    let ctl = api.cluster.ctl(0);
     let export = |token: &str, query: &str| api.get_as(token, &format!("/v1/export?format=chain{query}"));
     assert_eq!(export(&auditor, "").text, ctl.text(&["export"]).unwrap());
     let time = utc(api.cluster.node(0).block(4).await.unwrap().header.time_ms);

@@ -20,12 +20,12 @@ pub async fn start(plan: Plan, cluster_tokens: bool) -> (Cluster, Vec<Gateway>) 
 
 /// Runs `raftbank-httpd token`, and returns its exit code and standard error.
 pub fn run(gateway: &Gateway, arguments: &str) -> (i32, String) {
-    let output = gateway.try_token(&Vec::from_iter(arguments.split(' '))).unwrap();
+    let output = gateway.try_token(&arguments.split(' ').collect::<Vec<_>>()).unwrap();
     (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
 }
 
 pub fn token(gateway: &Gateway, arguments: &str) -> String {
-    gateway.token(&Vec::from_iter(arguments.split(' '))).unwrap()
+    gateway.token(&arguments.split(' ').collect::<Vec<_>>()).unwrap()
 }
 
 /// The status of a request that needs no quorum.
@@ -52,7 +52,8 @@ async fn one_command_on_any_member_adds_rotates_and_revokes() {
     }
     for (arguments, why) in [("add shop --role read", "already exists"), ("add b --role pay --ids shop", "overlaps")] {
         let (exit_code, said) = run(&gateways[1], arguments);
-        assert!(exit_code == 2 && said.contains(why), "{said}");
+        assert_eq!(exit_code, 2, "{said}");
+        assert!(said.contains(why), "{said}");
     }
 
     let second = token(&gateways[1], "renew shop");
@@ -77,7 +78,8 @@ async fn one_command_on_any_member_adds_rotates_and_revokes() {
     while stream.next_event().unwrap().is_some() {}
     assert!(page().headers["location"].starts_with("/login"));
     let (exit_code, said) = run(&gateways[0], "revoke shop");
-    assert!(exit_code == 2 && said.contains("revoked already"), "{said}");
+    assert_eq!(exit_code, 2, "{said}");
+    assert!(said.contains("revoked already"), "{said}");
 
     let other = token(&gateways[0], "add other --role pay");
     assert_eq!(pay(&gateways[2], &other, "shop:next"), 403, "its ids stay reserved");
@@ -117,7 +119,8 @@ async fn gateway_that_was_cut_off_serves_nothing_when_the_partition_heals() {
     network::partition(&cluster, &[&[0, 1], &[2]]).await.unwrap();
     cluster.leader_among(&[0, 1]).await.unwrap();
     let (exit_code, said) = run(&gateways[0], "revoke eve");
-    assert!(exit_code == 0 && said.contains("not reached: n3."), "{said}");
+    assert_eq!(exit_code, 0, "{said}");
+    assert!(said.contains("not reached: n3."), "{said}");
     gateways[2].restart().await.unwrap();
     assert_eq!(status(&gateways[2], &secret), 200, "it cannot know yet");
 
@@ -141,7 +144,8 @@ async fn gateway_that_was_cut_off_serves_nothing_when_the_partition_heals() {
     assert!(statuses.iter().all(|status| [401, 503, 504].contains(status)), "{statuses:?}");
     cluster.converged().await.unwrap();
     let export = cluster.ctl(2).text(&["export"]).unwrap();
-    assert!(!export.contains("\"during\"") && !export.contains("\"row\""));
+    assert!(!export.contains("\"during\""));
+    assert!(!export.contains("\"row\""));
     ends_everywhere(&gateways, secret);
 }
 
@@ -154,7 +158,8 @@ async fn without_a_quorum_a_revocation_is_local_and_says_so() {
     });
     cluster.kill_node(0).unwrap();
     let (exit_code, said) = run(&gateways[0], "revoke eve");
-    assert!(exit_code == 4 && said.contains("Revoked token eve only locally"), "{said}");
+    assert_eq!(exit_code, 4, "{said}");
+    assert!(said.contains("Revoked token eve only locally"), "{said}");
     assert!(token(&gateways[0], "list").contains("(revoked only here)"));
     assert_eq!(run(&gateways[0], "add new --role read").0, 4);
     let local = token(&gateways[0], "add new --role read --local");
@@ -180,17 +185,20 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     let kim = token(&gateways[0], "add customer:kim --role spend --account a0 --payee a1 --up-to 5 --expires 90d");
     token(&gateways[0], "add gone --role pay --ids gone:");
     let (exit_code, said) = run(&gateways[0], "revoke gone");
-    assert!(exit_code == 0 && said.contains("token import"), "{said}");
+    assert_eq!(exit_code, 0, "{said}");
+    assert!(said.contains("token import"), "{said}");
     let copy = fs::read(&gateways[0].tokens).unwrap();
     fs::write(&gateways[1].tokens, &copy).unwrap();
     let (exit_code, said) = run(&gateways[0], "import");
-    assert!(exit_code == 3 && said.contains("upgrade finalize"), "{said}");
+    assert_eq!(exit_code, 3, "{said}");
+    assert!(said.contains("upgrade finalize"), "{said}");
     cluster.ctl(0).text(&["upgrade", "finalize"]).unwrap();
-    assert_eq!(Vec::from_iter(gateways.iter().map(|gateway| status(gateway, &eve))), [200, 200, 401]);
+    assert_eq!(gateways.iter().map(|gateway| status(gateway, &eve)).collect::<Vec<_>>(), [200, 200, 401]);
 
     let listed = token(&gateways[0], "list");
     let (exit_code, said) = run(&gateways[0], "import");
-    assert!(exit_code == 0 && said.contains("cluster_tokens = true"), "{said}");
+    assert_eq!(exit_code, 0, "{said}");
+    assert!(said.contains("cluster_tokens = true"), "{said}");
     assert!(!fs::read_to_string(&gateways[0].tokens).unwrap().contains("[[token]]"));
     assert!(listed.lines().all(|line| token(&gateways[0], "list").contains(line)), "{listed}");
     assert_eq!([&old, &eve, &kim].map(|secret| status(&gateways[0], secret)), [200; 3]);
@@ -209,7 +217,8 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     ends_everywhere(&gateways, &eve);
     assert_eq!(run(&gateways[2], "renew eve").0, 2);
     let (exit_code, said) = run(&gateways[0], "import");
-    assert!(exit_code == 0 && said.contains("because they are revoked: eve."), "{said}");
+    assert_eq!(exit_code, 0, "{said}");
+    assert!(said.contains("because they are revoked: eve."), "{said}");
 
     token(&gateways[1], "revoke customer:kim --local");
     assert_eq!(run(&gateways[1], "add customer:kim --role read").0, 2, "the cluster has that name");
@@ -221,7 +230,8 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     let rival = String::from_utf8(added.stdout).unwrap().trim().to_owned();
     fs::copy(cluster.file("rival.toml"), &gateways[1].tokens).unwrap();
     let (exit_code, said) = run(&gateways[1], "import");
-    assert!(exit_code == 2 && said.contains("another token with its name"), "{said}");
+    assert_eq!(exit_code, 2, "{said}");
+    assert!(said.contains("another token with its name"), "{said}");
     assert_eq!([status(&gateways[1], &rival), status(&gateways[0], &rival)], [200, 401]);
 }
 
@@ -260,11 +270,9 @@ async fn rival_commands_leave_at_most_one_token_of_a_name() {
                 .map(|(at, add)| scope.spawn(move || add(at)))
                 .map(|it| it.join().unwrap())
         });
-        let created = Vec::from_iter(outputs.iter().filter(|output| output.status.success()));
-        assert!(
-            created.len() <= 1 && outputs.iter().all(|it| it.status.success() || it.stdout.is_empty()),
-            "{outputs:?}"
-        );
+        let created: Vec<_> = outputs.iter().filter(|output| output.status.success()).collect();
+        assert!(created.len() <= 1, "{outputs:?}");
+        assert!(outputs.iter().all(|it| it.status.success() || it.stdout.is_empty()), "{outputs:?}");
         assert_eq!(token(&gateways[0], "list").matches(&name).count(), created.len());
     }
 }

@@ -11,7 +11,8 @@ use super::{Api, hold, linked, op, steps, transfer, with};
 #[tokio::test]
 async fn every_write_takes_metadata_and_its_dry_run_predicts_it() {
     let api = Api::upgraded(Plan::new(1)).await;
-    let (cash, day) = (json!({ "account": "a0", "amount": "5" }), json!({ "day": "2020-01-31" }));
+    let cash = json!({ "account": "a0", "amount": "5" });
+    let day = json!({ "day": "2020-01-31" });
     let writes = [
         ("accounts", json!({ "account": "new" })),
         ("transfers", transfer("a0", "a1", "5")),
@@ -33,7 +34,9 @@ async fn every_write_takes_metadata_and_its_dry_run_predicts_it() {
         ("period/reopen", day),
     ];
     for (number, (route, mut body)) in writes.into_iter().enumerate() {
-        let (path, id, height) = (format!("/v1/{route}"), format!("w{number}"), api.height());
+        let path = format!("/v1/{route}");
+        let id = format!("w{number}");
+        let height = api.height();
         body["metadata"] = json!({ "a:b": "c" });
         assert_eq!(api.post(&path, &id, &body).code(), "bad_metadata", "{route}");
         body["metadata"] = json!({ "route": route, "Größe": "\"ü\"\n" });
@@ -70,14 +73,15 @@ async fn the_dry_run_of_a_batch_sees_the_earlier_transfers() {
         .iter()
         .enumerate()
         .map(|(at, (from, to, amount))| with(transfer(from, to, amount), "id", &format!("r{at}")));
-    let mut body = json!({ "transfers": Vec::from_iter(rows) });
+    let mut body = json!({ "transfers": rows.collect::<Vec<_>>() });
     body["transfers"][1]["metadata"] = json!({ "row": "1" });
     let outcomes = |path: &str| {
         let response = api.post(path, "unused", &body);
         let results = response.json["results"].as_array().unwrap_or_else(|| panic!("{}", response.text));
-        Vec::from_iter(results.iter().map(|row| json!([row["id"], row["code"], row["duplicate"]])))
+        results.iter().map(|row| json!([row["id"], row["code"], row["duplicate"]])).collect::<Vec<_>>()
     };
-    let (height, dry) = (api.height(), outcomes("/v1/transfers/batch?dry_run=true"));
+    let height = api.height();
+    let dry = outcomes("/v1/transfers/batch?dry_run=true");
     assert_eq!(api.height(), height);
     assert_eq!([&dry[2][1], &dry[3][1]], [&json!("insufficient_funds"), &Value::Null]);
     assert_eq!(dry, outcomes("/v1/transfers/batch"));
@@ -95,7 +99,8 @@ async fn a_freeze_and_a_closed_period_refuse_payments_until_they_are_lifted() {
     api.commit("/v1/accounts/a0/unfreeze", "unfreeze", &json!({}));
     assert_eq!(api.get("/v1/accounts/a0").json["frozen"], Value::Null);
 
-    let (day, late) = (json!({ "day": "2020-01-31" }), with(transfer("a0", "a1", "1"), "date", "2020-01-31"));
+    let day = json!({ "day": "2020-01-31" });
+    let late = with(transfer("a0", "a1", "1"), "date", "2020-01-31");
     assert_eq!(api.get("/v1/period").json.get("closed_through"), Some(&Value::Null));
     let next_week = when::utc(u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap() + 7 * 86_400_000);
     assert_eq!(api.post("/v1/period/close", "early", &json!({ "day": next_week[..10] })).code(), "period_not_past");
@@ -142,6 +147,7 @@ async fn an_expired_token_is_refused_and_its_stream_ends() {
         .unwrap();
     assert_eq!(listener.next_event().unwrap(), None);
     let response = api.get_as(&token, "/v1/status");
-    assert!(response.status == 401 && response.text.contains("expired at"), "{}", response.text);
+    assert_eq!(response.status, 401, "{}", response.text);
+    assert!(response.text.contains("expired at"), "{}", response.text);
     assert!(api.gateway.token(&["list"]).unwrap().contains("(expired)"));
 }

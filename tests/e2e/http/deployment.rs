@@ -85,7 +85,8 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
         .to_owned();
     config.extend(["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path temp;\n")));
     config.extend(sites.map(|(scheme, directives, address)| {
-        let (ssl, upstream) = (if scheme == "https" { "ssl" } else { "" }, gateway.address);
+        let ssl = if scheme == "https" { "ssl" } else { "" };
+        let upstream = gateway.address;
         format!("server {{ listen {address} {ssl}; location / {{ proxy_pass http://{upstream}; {directives} }} }}\n")
     }));
     fs::write(dir.join("nginx.conf"), config + "}").unwrap();
@@ -180,7 +181,8 @@ fn unusable_certificates_are_refused_with_their_cause() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    let (dir, address) = (dir.path(), free_address().unwrap());
+    let dir = dir.path();
+    let address = free_address().unwrap();
     for (name, curve, days) in [("good", "P-256", 2), ("expired", "P-256", 0), ("large", "P-521", 2)] {
         certificate(dir, name, curve, days);
     }
@@ -215,10 +217,8 @@ fn unusable_certificates_are_refused_with_their_cause() {
     }
     for (certificate, key, cause) in cases {
         let output = httpd(certificate, key).arg("--check-config").output().unwrap();
-        assert!(
-            output.status.code() == Some(2) && String::from_utf8_lossy(&output.stderr).contains(cause),
-            "{output:?}"
-        );
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(cause), "{output:?}");
     }
 
     let log = dir.join("log");
@@ -243,7 +243,8 @@ async fn authors_are_named_through_nss_and_a_reused_uid_gets_its_new_name() {
         return raftbank_os::skipped("libnss-wrapper is not installed");
     }
     let dir = tempfile::tempdir().unwrap();
-    let (passwd, group) = (dir.path().join("passwd"), dir.path().join("group"));
+    let passwd = dir.path().join("passwd");
+    let group = dir.path().join("group");
     fs::write(&group, "users:x:100:\n").unwrap();
     let become_user = |name: &str, version: u64| {
         fs::write(&passwd, format!("{name}:x:{}:100::/:/bin/sh\n", rustix::process::geteuid().as_raw())).unwrap();

@@ -23,7 +23,11 @@ fn codes_in(path: &Path, found: &mut BTreeSet<String>) {
         return;
     }
     if path.is_dir() {
-        return fs::read_dir(path).unwrap().for_each(|entry| codes_in(&entry.unwrap().path(), found));
+        return {
+            for entry in fs::read_dir(path).unwrap() {
+                codes_in(&entry.unwrap().path(), found);
+            }
+        };
     }
     let source = fs::read_to_string(path).unwrap();
     let source: String = source.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();
@@ -52,7 +56,8 @@ async fn operation_ids_are_unique_and_enums_are_complete() {
     for sources in ["gateway/src", "lib/client/src", "lib/node/src", "lib/api/src", "lib/query/src"] {
         codes_in(&workspace().join(sources), &mut codes);
     }
-    assert!(codes.contains("bad_json") && codes.contains("lagging"), "{codes:?}");
+    assert!(codes.contains("bad_json"), "{codes:?}");
+    assert!(codes.contains("lagging"), "{codes:?}");
     let listed = values(&schemas["Problem"]["properties"]["code"]);
     codes.retain(|code| !listed.contains(code.as_str()) && !NOT_OVER_HTTP.split(' ').any(|other| other == code));
     assert!(codes.is_empty(), "add {codes:?} to CODES in gateway/src/api/description.rs, or to NOT_OVER_HTTP");
@@ -62,5 +67,6 @@ async fn operation_ids_are_unique_and_enums_are_complete() {
     api.get("/v1/holds");
     api.get("/v1/requests/none");
     let metrics = api.get("/metrics").text;
-    assert!(metrics.contains("verb=\"list\"") && metrics.contains("verb=\"request\""), "the labels are as released");
+    assert!(metrics.contains("verb=\"list\""), "the labels are as released");
+    assert!(metrics.contains("verb=\"request\""), "the labels are as released");
 }

@@ -157,18 +157,23 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
     let each = |make: &dyn Fn(&str) -> Value| vec![make("1"), make("0.001"), with(make("1"), "asset", "XXX")];
     let pay = |amount: &str| transfer(account, "a0", amount);
     let by_id = || [vec![json!({})], each(&|amount| json!({ "amount": amount }))].concat();
-    let refunds = || [by_id(), Vec::from_iter((0..6).map(|step| json!({ "step": step, "amount": "0.001" })))].concat();
+    let refunds =
+        || [by_id(), (0..6).map(|step| json!({ "step": step, "amount": "0.001" })).collect::<Vec<_>>()].concat();
     let too = |bodies: Vec<Value>, field: &str, value: bool| {
         let mut changed = bodies[..bodies.len().min(4)].to_vec();
-        changed.iter_mut().for_each(|body| body[field] = json!(value));
+        for body in &mut changed {
+            body[field] = json!(value);
+        }
         [bodies, changed].concat()
     };
     let forced_too = |bodies| too(bodies, "force", true);
     match path.rsplit('/').next().unwrap() {
         "transfers" => forced_too(each(&pay)),
         "holds" => each(&|amount| hold(account, "a0", amount)),
-        "linked" => Vec::from_iter(each(&pay).into_iter().map(|leg| json!({ "transfers": [leg, leg] }))),
-        "batch" => Vec::from_iter(each(&pay).into_iter().map(|row| json!({ "transfers": [with(row, "id", "k:row")] }))),
+        "linked" => each(&pay).into_iter().map(|leg| json!({ "transfers": [leg, leg] })).collect::<Vec<_>>(),
+        "batch" => {
+            each(&pay).into_iter().map(|row| json!({ "transfers": [with(row, "id", "k:row")] })).collect::<Vec<_>>()
+        }
         "credits" | "debits" => each(&|amount| json!({ "account": account, "amount": amount })),
         "accounts" => vec![json!({ "account": account }), json!({ "account": account, "overdraft": "0.001" })],
         "overdraft" => vec![json!({ "overdraft": "0.001" })],
@@ -185,7 +190,7 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
             all.extend(each(&|amount| json!({ "op": "draw", "from": [account], "to": "a0", "amount": amount })));
             all.push(json!({ "op": "draw", "from": [account], "to": "a0" }));
             all.extend(each(&|amount| json!({ "op": "open", "account": account, "overdraft": amount })));
-            Vec::from_iter(all.into_iter().map(|step| steps([step])))
+            all.into_iter().map(|step| steps([step])).collect::<Vec<_>>()
         }
         "close" | "reopen" if path.contains("period") => vec![json!({ "day": "2020-01-01" })],
         "void" | "freeze" | "unfreeze" | "close" => vec![json!({})],
@@ -231,13 +236,15 @@ fn ui_paths() -> BTreeSet<String> {
         paths.extend(source.split(".route(").skip(1).filter_map(|rest| Some(rest.split('"').nth(1)?.to_owned())));
     }
     paths.retain(|path| !path.starts_with("/assets/"));
-    assert!(paths.len() > 20 && paths.contains("/request"), "{paths:?}");
+    assert!(paths.len() > 20, "{paths:?}");
+    assert!(paths.contains("/request"), "{paths:?}");
     paths
 }
 
 /// The whole response of the web UI, with its head.
 fn browse(api: &Api, token: &str, what: &str, form: &str) -> String {
-    let (mut stream, mut response) = (api.gateway.connect().unwrap(), String::new());
+    let mut stream = api.gateway.connect().unwrap();
+    let mut response = String::new();
     write!(stream, "{what} HTTP/1.0\r\ncookie: raftbank={token}\r\ncontent-length: {}\r\n\r\n{form}", form.len())
         .unwrap();
     stream.read_to_string(&mut response).unwrap();
@@ -249,7 +256,8 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
     let description = api.get("/openapi.json").json;
     let accounts = browse(api, token, "GET /accounts", "");
     let guard = accounts.split("name=\"guard\" value=\"").nth(1).unwrap().split('"').next().unwrap();
-    let (mut responses, mut called) = (Vec::new(), BTreeSet::new());
+    let mut responses = Vec::new();
+    let mut called = BTreeSet::new();
     for (id, account) in targets {
         for (what, body) in api_calls(&description, id, account) {
             if what != "GET /v1/assets" && called.insert(format!("{what} {body:?}")) {
@@ -281,7 +289,8 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
 }
 
 fn events(api: &Api, token: &str, last: &str) -> String {
-    let (mut listener, mut all) = (api.gateway.listen(token, 0, None).unwrap(), String::new());
+    let mut listener = api.gateway.listen(token, 0, None).unwrap();
+    let mut all = String::new();
     while !all.contains(&format!("\"{last}\"")) {
         all += &listener.next_event().unwrap().unwrap().to_string();
     }
@@ -302,20 +311,26 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
         let responses = |id: &str, account: &str| {
             let calls = api_calls(&description, id, account).into_iter();
             let calls = calls.filter(|(what, body)| format!("{what} {body:?}").contains(id) || body.is_some());
-            Vec::from_iter(calls.filter(|(what, _)| !what.contains("search")).map(|(what, body)| {
-                let reply = api.gateway.ask(&token, &what, &[("idempotency-key", "paid:refund")], body.as_ref());
-                let text = reply.unwrap().text.replace(&format!("request {id} "), "");
-                text.replace(&format!("account {account}"), "").replace(&format!("{account}*"), "")
-            }))
+            calls
+                .filter(|(what, _)| !what.contains("search"))
+                .map(|(what, body)| {
+                    let reply = api.gateway.ask(&token, &what, &[("idempotency-key", "paid:refund")], body.as_ref());
+                    let text = reply.unwrap().text.replace(&format!("request {id} "), "");
+                    text.replace(&format!("account {account}"), "").replace(&format!("{account}*"), "")
+                })
+                .collect::<Vec<_>>()
         };
         let usual = responses("paid", "other");
         for id in ["refused", "cash", "theirs", "sums", "eyes", "voided", "their-wallet"] {
             let found = responses(id, "missing");
             assert_eq!(found.len(), usual.len());
-            found.iter().zip(&usual).for_each(|(found, usual)| assert_eq!(found, usual, "{roles}: {id}"));
+            for (found, usual) in found.iter().zip(&usual) {
+                assert_eq!(found, usual, "{roles}: {id}");
+            }
         }
         let form = |id: &str| browse(&api, &token, &format!("GET /pay?id={id}"), "");
-        assert!(!form("paid").contains("already been submitted") && !form("refused").contains("value=\"web-"));
+        assert!(!form("paid").contains("already been submitted"));
+        assert!(!form("refused").contains("value=\"web-"));
     }
     assert!(!leaks(&events(&api, &api.add_token("eve --role spend --account eve"), "last")));
 }
@@ -338,7 +353,8 @@ async fn foreign_lines_inherit_nothing_from_their_holds() {
 
     let narrow = api.add_token("narrow --role read --account fees");
     let received = events(&api, &narrow, "back/0");
-    assert!(!leaks(&received) && received.contains("\"shop\""), "{received}");
+    assert!(!leaks(&received), "{received}");
+    assert!(received.contains("\"shop\""), "{received}");
     assert_eq!(received.matches("own memo").count(), 3, "the hold, its capture and its refund: {received}");
     assert_eq!(sweep(&api, &narrow, &[("paid", "fees"), ("back", "fees")]), [""; 0]);
     for token in ["payer --role read --account a1", "auditor --role audit"] {
@@ -352,7 +368,7 @@ async fn foreign_lines_inherit_nothing_from_their_holds() {
 async fn no_route_reveals_the_foreign_steps_of_a_shared_request() {
     let api = with_foreign_data().await;
     let ada = api.add_token("ada --role spend --account ada --account ada:new --ids k:");
-    let targets = Vec::from_iter(SHARED.into_iter().chain(["other-hold"]).map(|id| (id, "ada")));
+    let targets: Vec<_> = SHARED.into_iter().chain(["other-hold"]).map(|id| (id, "ada")).collect();
     assert_eq!(sweep(&api, &ada, &targets), [""; 0]);
 }
 
@@ -362,10 +378,12 @@ async fn spend_token_sees_only_its_own_steps() {
     let ada = api.add_token("ada --role spend --account ada --account ada:new --ids k:");
     assert_eq!(sweep(&api, &ada, &[("mixed", "ada"), ("failed", "ada")]), [""; 0]);
     let received = events(&api, &ada, "last-ada");
-    assert!(!leaks(&received) && received.contains("cart:refund") && received.contains("unfreeze"), "{received}");
+    assert!(!leaks(&received), "{received}");
+    assert!(received.contains("cart:refund"), "{received}");
+    assert!(received.contains("unfreeze"), "{received}");
 
     let mixed = api.get_as(&ada, "/v1/requests/mixed").json;
-    assert_eq!(Vec::from_iter(mixed["steps"].as_array().unwrap().iter().map(|step| &step["index"])), [1, 4]);
+    assert_eq!(mixed["steps"].as_array().unwrap().iter().map(|step| &step["index"]).collect::<Vec<_>>(), [1, 4]);
     let part = json!({ "step": 1, "from": "a0", "to": "ada", "amount": "20.00", "refunded": "2.00", "asset": "EUR" });
     assert_eq!(mixed["refundable"], json!([part]));
     for path in
@@ -393,7 +411,8 @@ async fn spend_token_sees_only_its_own_steps() {
     assert_eq!(search("amount=20.00")["requests"][0]["id"], "failed");
 
     let page = browse(&api, &ada, "GET /refund?payment=mixed&id=k:form", "");
-    assert!(page.contains("name=\"step-1\"") && !page.contains("Value date"), "{page}");
+    assert!(page.contains("name=\"step-1\""), "{page}");
+    assert!(!page.contains("Value date"), "{page}");
     let review = |amount| {
         browse(&api, &ada, &format!("GET /refund/review?payment=mixed&id=k:f&scope=steps&step-2={amount}"), "")
     };
@@ -439,10 +458,13 @@ async fn a_draw_hides_its_other_sources() {
         let ids = ["order", "back", "short", "swept", "nothing", "swept-back", "frozen"];
         assert_eq!(sweep(&api, &token, &ids.map(|id| (id, account))), [""; 0], "{account} {role}");
         let events = Value::from(api.poll(&token, "from=0", None).0).to_string();
-        assert!(!leaks(&events) && events.contains("nothing/0") && events.contains("frozen"), "{events}");
+        assert!(!leaks(&events), "{events}");
+        assert!(events.contains("nothing/0"), "{events}");
+        assert!(events.contains("frozen"), "{events}");
 
         let swept = api.get_as(&token, "/v1/requests/swept").json;
-        let (step, effect) = (&swept["steps"][0], &swept["effects"][0]);
+        let step = &swept["steps"][0];
+        let effect = &swept["effects"][0];
         assert_eq!(json!([step["sources"], step["amount"], effect["part"]]), json!([["promo"], "50.00", 0]));
         let is_whole = |id: &str| {
             let body = api.get_as(&token, &format!("/v1/requests/{id}/receipt")).json;
@@ -465,7 +487,8 @@ async fn the_cursor_of_a_search_confirms_no_guess() {
         row["metadata"] = json!({ "case": "aml" });
         row
     };
-    let (payroll, rows) = (api.add_token("payroll --role pay"), Vec::from_iter((0..5_000).map(row)));
+    let payroll = api.add_token("payroll --role pay");
+    let rows = (0..5_000).map(row).collect::<Vec<_>>();
     let batch = api.gateway.write(&payroll, "/v1/transfers/batch", "rows", &json!({ "transfers": rows })).unwrap();
     assert_eq!(batch.status, 200, "{}", batch.text);
     for token in ["one --role spend --account ada", "two --role spend --account ada --account eve"] {

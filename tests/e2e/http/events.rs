@@ -101,7 +101,9 @@ async fn replayed_blocks_yield_the_same_events_as_the_live_stream() {
     let mut received = Vec::new();
     for round in 0..2 {
         let hold = json!({ "from": "a0", "to": "a1", "amount": "7", "expires_in_s": 1 });
-        (0..2).for_each(|number| _ = api.commit("/v1/holds", &format!("hold-{round}-{number}"), &hold));
+        for number in 0..2 {
+            _ = api.commit("/v1/holds", &format!("hold-{round}-{number}"), &hold);
+        }
         let mut expired = 0;
         while expired < 2 {
             received.push(live.event().unwrap());
@@ -119,14 +121,16 @@ async fn replayed_blocks_yield_the_same_events_as_the_live_stream() {
     api.cluster.leader().await.unwrap();
     pay(&api, "later");
     let mut old = Stream::open(&api, &format!("?from={first}"), "").accepted();
-    assert_eq!(Vec::from_iter(received.iter().map(|_| old.event().unwrap())), received);
+    assert_eq!(received.iter().map(|_| old.event().unwrap()).collect::<Vec<_>>(), received);
 }
 
 #[tokio::test]
 async fn a_cursor_from_before_a_restore_is_refused() {
     let mut api = Api::start(Plan::new(1)).await;
     pay(&api, "kept");
-    let (kept, data, backup) = (api.height(), api.cluster.data(0), api.cluster.file("backup"));
+    let kept = api.height();
+    let data = api.cluster.data(0);
+    let backup = api.cluster.file("backup");
     api.cluster.stop_node(0).await.unwrap();
     assert!(Command::new("cp").arg("-a").args([&data, &backup]).status().unwrap().success());
     api.cluster.start_node(0).unwrap();
@@ -150,7 +154,9 @@ async fn a_cursor_from_before_a_restore_is_refused() {
     assert_eq!(refusal(&api, "", Some(&format!("{}-{}", u64::MAX, u32::MAX))), unknown);
 
     let new = ["new-1", "new-2", "new-3", "new-4"];
-    new.into_iter().for_each(|id| pay(&api, id));
+    for id in new {
+        pay(&api, id);
+    }
     assert_eq!(refusal(&api, "", Some(&lost)), unknown, "its height exists again, with another block");
     assert_eq!(live.event().unwrap().0, "unavailable", "an open stream does not skip to new-4");
     assert_eq!(live.event(), None);
@@ -162,7 +168,8 @@ async fn a_cursor_from_before_a_restore_is_refused() {
 #[tokio::test]
 async fn streams_end_without_a_quorum_and_resume_with_one() {
     let mut api = Api::start(Plan::new(3)).await;
-    let (mut plain, mut named) = (Stream::open(&api, "", "").accepted(), Stream::open(&api, "", V2).accepted());
+    let mut plain = Stream::open(&api, "", "").accepted();
+    let mut named = Stream::open(&api, "", V2).accepted();
     let (_, cursor, _) = named.event().unwrap();
     partition(&api.cluster, &[&[0], &[1], &[2]]).await.unwrap();
     // Any status but 200 would stop an `EventSource` for good.
@@ -183,7 +190,8 @@ async fn streams_end_without_a_quorum_and_resume_with_one() {
 async fn a_transaction_yields_the_events_of_its_single_verbs_under_unique_ids() {
     let api = Api::upgraded(Plan::new(1)).await;
     let first = api.height() + 1;
-    let (order, fee) = (with(hold("a0", "a1", "100"), "memo", "shoes"), transfer("a1", "a2", "10"));
+    let order = with(hold("a0", "a1", "100"), "memo", "shoes");
+    let fee = transfer("a1", "a2", "10");
     let singles = [
         ("holds", "h1", order.clone()),
         ("holds", "h2", order.clone()),
@@ -192,7 +200,9 @@ async fn a_transaction_yields_the_events_of_its_single_verbs_under_unique_ids() 
         ("transfers", "fee", fee.clone()),
         ("requests/fee/reverse", "refund", json!({ "amount": "4" })),
     ];
-    singles.iter().for_each(|(route, id, body)| _ = api.commit(&format!("/v1/{route}"), id, body));
+    for (route, id, body) in &singles {
+        _ = api.commit(&format!("/v1/{route}"), id, body);
+    }
     let mut transaction = steps([
         op("hold", with(order.clone(), "id", "h3")),
         op("hold", with(order, "id", "h4")),
@@ -208,10 +218,10 @@ async fn a_transaction_yields_the_events_of_its_single_verbs_under_unique_ids() 
 
     let read = |api: &Api, query: &str, count: usize| {
         let mut stream = Stream::open(api, &format!("?from={first}{query}"), "").accepted();
-        Vec::from_iter((0..count).map(|_| stream.event().unwrap()))
+        (0..count).map(|_| stream.event().unwrap()).collect::<Vec<_>>()
     };
     let events = read(&api, "", 14);
-    let ids = |events: &[(String, String, Value)]| Vec::from_iter(events.iter().map(|event| event.2["id"].clone()));
+    let ids = |events: &[(String, String, Value)]| events.iter().map(|event| event.2["id"].clone()).collect::<Vec<_>>();
     assert_eq!(ids(&events[6..]), ["h3", "h4", "all/2", "all/3", "all/4", "all/5", "again", "freeze"]);
     for (number, ((.., single), (.., step))) in events.iter().zip(&events[6..12]).enumerate() {
         for field in ["verb", "by", "outcome", "from", "to", "amount", "memo", "reverses", "movements"] {

@@ -207,8 +207,8 @@ async fn role_table_covers_every_documented_endpoint() {
     }
     let is_route = |endpoint: &str, requested: &str| {
         let requested = requested.split('?').next().unwrap();
-        let (endpoint, requested): (Vec<&str>, Vec<&str>) =
-            (endpoint.split('/').collect(), requested.split('/').collect());
+        let endpoint: Vec<&str> = endpoint.split('/').collect();
+        let requested: Vec<&str> = requested.split('/').collect();
         endpoint.len() == requested.len()
             && endpoint.iter().zip(requested).all(|(part, requested)| part.starts_with('{') || *part == requested)
     };
@@ -255,7 +255,8 @@ async fn scoped_token_reads_and_debits_only_its_accounts() {
     let refund =
         |token: &str, id: &str, body: Value| gateway.write(token, "/v1/requests/paid/reverse", id, &body).unwrap();
     let foreign = refund(other, "x5", json!({ "amount": 5 }));
-    assert!(foreign.status == 403 && !foreign.text.contains("a1"), "a guessed id reveals no account: {foreign:?}");
+    assert_eq!(foreign.status, 403, "a guessed id reveals no account: {foreign:?}");
+    assert!(!foreign.text.contains("a1"), "a guessed id reveals no account: {foreign:?}");
     assert_eq!(refund(shop, "shop:5", json!({ "amount": 5 })).status, 201);
     assert_eq!(refund(shop, "shop:6", json!({ "amount": 6 })).status, 201);
     assert_eq!(refund(shop, "shop:7", json!({})).code(), "above_limit", "89 are left");
@@ -269,8 +270,10 @@ async fn writes_are_idempotent_and_report_their_outcome() {
     let (mut cluster, gateway) = start().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay,cash"])])[0];
     let pay = |id: &str, body: &Value| gateway.write(token, "/v1/transfers", id, body).unwrap();
-    let (body, other) = (transfer("a0", "a1", 5), transfer("a0", "a1", 6));
-    let (first, again) = (pay("o-1", &body), pay("o-1", &body));
+    let body = transfer("a0", "a1", 5);
+    let other = transfer("a0", "a1", 6);
+    let first = pay("o-1", &body);
+    let again = pay("o-1", &body);
     assert_eq!((first.status, again.status, &again.json["duplicate"]), (201, 200, &json!(true)));
     assert_eq!(first.json["height"], again.json["height"]);
     assert_eq!((pay("o-1", &other).status, pay("o-1", &other).code().to_owned()), (409, "id_reused".to_owned()));
@@ -374,7 +377,8 @@ async fn pagination_returns_every_row_once() {
     let done = batch.json["results"].as_array().unwrap().iter().filter(|row| row["outcome"] == "committed").count();
     assert_eq!(done, 4_000);
     let pages = |path: &str, rows: &str, cursor: &str| {
-        let (mut all, mut next) = (Vec::new(), String::new());
+        let mut all = Vec::new();
+        let mut next = String::new();
         loop {
             let page = gateway.ask(token, &format!("GET {path}?limit=4{next}"), &[], None).unwrap();
             let found = page.json[rows].as_array().unwrap_or_else(|| panic!("{page:?}"));
@@ -425,7 +429,8 @@ async fn event_stream_has_no_gaps_or_duplicates() {
     eprintln!("an event comes {:?} after the answer to its write (median)", delays[10].0);
     // Replay the stream from every cursor.
     let read = |last: Option<&str>| {
-        let (mut listener, mut all) = (gateway.listen(reader, 0, last).unwrap(), Vec::new());
+        let mut listener = gateway.listen(reader, 0, last).unwrap();
+        let mut all = Vec::new();
         while all.last().is_none_or(|(_, event): &(String, Value)| event["id"] != "t19") {
             let event = listener.next_event().unwrap().unwrap();
             all.push((listener.id.clone(), event));
@@ -474,7 +479,9 @@ async fn event_stream_does_not_block_large_batches() {
         let batch = gateway.ask(token, "POST /v1/transfers/batch", &[], Some(&json!({ "transfers": rows }))).unwrap();
         assert_eq!(batch.status, 200, "{batch:?}");
         assert_eq!(gateway.ask("", "GET /readyz", &[], None).unwrap().status, 200);
-        rows.iter().for_each(|row| assert_eq!(listener.next_event().unwrap().unwrap()["id"], row["id"]));
+        for row in &rows {
+            assert_eq!(listener.next_event().unwrap().unwrap()["id"], row["id"]);
+        }
     }
 }
 
@@ -484,10 +491,12 @@ async fn event_stream_survives_any_isolated_or_paused_node() {
     let token = &tokens(&gateway, &[("ear", &["--role", "read"])])[0];
     let mut listener = gateway.listen(token, 1, None).unwrap();
     for (round, away) in [0, 1, 2, 0, 1, 2].into_iter().enumerate() {
-        let (others, is_cut) = ([(away + 1) % 3, (away + 2) % 3], round < 3);
+        let others = [(away + 1) % 3, (away + 2) % 3];
+        let is_cut = round < 3;
         if is_cut { partition(&cluster, &[&[away], &others]).await } else { cluster.pause(away) }.unwrap();
         // Bypass the gateway, so that no write of its own reveals that a node is unreachable.
-        let (leader, id) = (cluster.leader_among(&others).await.unwrap(), format!("round-{round}"));
+        let leader = cluster.leader_among(&others).await.unwrap();
+        let id = format!("round-{round}");
         cluster.node(leader).within(PATIENCE).write(&load::transfer(&id, "a0", "a1", 1).unwrap()).await.unwrap();
         assert_eq!(listener.next_event().unwrap().unwrap()["id"], id);
         if is_cut { heal(&cluster).await } else { cluster.resume(away) }.unwrap();
@@ -510,7 +519,9 @@ async fn hostile_clients_do_not_affect_others() {
     // Idle connections, some of which send a single byte.
     let mut idle: Vec<_> = (0..1_500).map(|_| gateway.connect().unwrap()).collect();
     served(0);
-    idle.iter_mut().take(200).for_each(|stream| stream.write_all(b"G").unwrap());
+    for stream in idle.iter_mut().take(200) {
+        stream.write_all(b"G").unwrap();
+    }
     served(1);
     for garbage in [
         &b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"[..],

@@ -33,7 +33,8 @@ async fn only_the_cluster_header_makes_a_write_conditional() {
     api.cluster.stop_node(0).await.unwrap();
     api.gateway.restart().await.unwrap();
     let unchecked = pay(&api, ("raftbank-cluster", &other));
-    assert!(unchecked.status == 503 && unchecked.text.contains("not reached a node"), "{}", unchecked.text);
+    assert_eq!(unchecked.status, 503, "{}", unchecked.text);
+    assert!(unchecked.text.contains("not reached a node"), "{}", unchecked.text);
     assert_eq!(unchecked.code(), "no_leader", "clients take most other codes for a proxy's");
     assert!(!unchecked.headers.contains_key("raftbank-cluster"));
 }

@@ -42,7 +42,8 @@ async fn events_of_a_hold_have_its_metadata_and_the_day_of_the_history() {
     for role in ["read", "spend"] {
         let stranger = api.add_token(&format!("{role} --role {role} --account a2"));
         let events = Value::from(api.poll(&stranger, "from=1", None).0).to_string();
-        assert!(events.contains("rest/1") && !events.contains("secret"), "{events}");
+        assert!(events.contains("rest/1"), "{events}");
+        assert!(!events.contains("secret"), "{events}");
         assert_eq!(api.get_as(&stranger, "/v1/holds/captured").status, 403);
     }
 

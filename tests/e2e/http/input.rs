@@ -14,7 +14,8 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
         let all = operation["parameters"].as_array().into_iter().flatten();
         all.filter(|each| each["in"] == "query").map(|each| each["name"].as_str().unwrap().to_owned()).collect()
     };
-    let (mut names, mut routes) = (BTreeSet::from(["at", "dry_run", "id", "local"].map(String::from)), Vec::new());
+    let mut names = BTreeSet::from(["at", "dry_run", "id", "local"].map(String::from));
+    let mut routes = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         for (method, operation) in methods.as_object().unwrap() {
             if let Some(schema) = operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str() {
@@ -26,7 +27,9 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
             routes.push((format!("{} {path}", method.to_uppercase()), parameters(operation)));
         }
     }
-    assert!(routes.len() >= 25 && names.contains("amount") && names.contains("limit"), "{names:?}");
+    assert!(routes.len() >= 25, "{names:?}");
+    assert!(names.contains("amount"), "{names:?}");
+    assert!(names.contains("limit"), "{names:?}");
     // Common tags, which cannot change what another route does.
     names.retain(|name| name != "order" && name != "q");
     // A release ignored these, so its programs may send them.
@@ -36,11 +39,8 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
     for (route, honoured) in &routes {
         for name in names.difference(honoured) {
             let response = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();
-            assert!(
-                response.code() == "bad_request" && response.text.contains(name),
-                "{route}?{name}: {}",
-                response.text
-            );
+            assert_eq!(response.code(), "bad_request", "{route}?{name}: {}", response.text);
+            assert!(response.text.contains(name), "{route}?{name}: {}", response.text);
         }
     }
 
@@ -71,10 +71,14 @@ async fn a_stated_asset_is_checked_by_every_write() {
         assert_eq!(api.post(path, id, &body).status, 200, "{path}: the same request, stated or not");
     }
     let mut exchange = linked(&[("a0", "a2", "1"), ("a1", "a3", "1")]);
-    [0, 1].into_iter().for_each(|leg| exchange["transfers"][leg]["asset"] = json!("EUR"));
+    for leg in [0, 1] {
+        exchange["transfers"][leg]["asset"] = json!("EUR");
+    }
     let wrong = api.post("/v1/transfers/linked", "exchange", &exchange);
     assert_eq!((wrong.code(), &wrong.json["leg"]), ("wrong_asset", &json!(1)));
-    [0, 1].into_iter().for_each(|row| exchange["transfers"][row]["id"] = json!(format!("row-{row}")));
+    for row in [0, 1] {
+        exchange["transfers"][row]["id"] = json!(format!("row-{row}"));
+    }
     let rows = api.post("/v1/transfers/batch", "-", &exchange).json;
     assert_eq!([&rows["results"][0]["outcome"], &rows["results"][1]["code"]], ["committed", "wrong_asset"]);
 
@@ -82,9 +86,10 @@ async fn a_stated_asset_is_checked_by_every_write() {
     let foreign = api.gateway.write(&till, "/v1/transfers", "x", &with(transfer("a1", "a3", "1"), "asset", "EUR"));
     assert_eq!(foreign.unwrap().code(), "account_not_permitted", "it does not learn what a1 holds");
 
-    let (ctl, height) = (api.cluster.ctl(0), api.height());
+    let ctl = api.cluster.ctl(0);
+    let height = api.height();
     for command in ["transfer a0 a2 1", "credit a0 1", "debit a0 1", "post held", "refund row-0"] {
-        let arguments = Vec::from_iter(command.split(' ').chain(["--asset", "USD"]));
+        let arguments: Vec<_> = command.split(' ').chain(["--asset", "USD"]).collect();
         assert_eq!(ctl.fails(2, &arguments).unwrap(), "wrong_asset", "{command}");
     }
     assert_eq!(api.height(), height);
@@ -148,11 +153,13 @@ async fn errors_stay_short_and_name_the_limit() {
         api.post("/v1/transfers/batch", "x", &row),
         api.get(&format!("/v1/accounts/a0/history?after={}", "x".repeat(5_000))),
     ] {
-        assert!(response.text.contains("\"status\":400") && response.text.len() < 1_500, "{}", response.text);
+        assert!(response.text.contains("\"status\":400"), "{}", response.text);
+        assert!(response.text.len() < 1_500, "{}", response.text);
     }
     // One byte too many, so that the gateway has read everything when it responds.
     for (path, limit) in [("/v1/transfers", 256 << 10), ("/v1/transfers/batch", 8 << 20)] {
         let response = api.post(path, "x", &json!("x".repeat(limit - 1)));
-        assert!(response.status == 413 && response.text.contains(&format!("{limit} bytes")), "{}", response.text);
+        assert_eq!(response.status, 413, "{}", response.text);
+        assert!(response.text.contains(&format!("{limit} bytes")), "{}", response.text);
     }
 }

@@ -28,12 +28,16 @@ struct Gate {
 impl Gate {
     fn open(path: &Path, node: PathBuf) -> Self {
         let listener = UnixListener::bind(path).unwrap();
-        let ((stop, stopped), (resume, resumed)) = (mpsc::channel(), mpsc::channel());
+        let (stop, stopped) = mpsc::channel();
+        let (resume, resumed) = mpsc::channel();
         let resumed = Arc::new(Mutex::new(resumed));
         thread::spawn(move || {
             for mut client in listener.incoming().flatten() {
-                let (mut node, stop, resumed) = (UnixStream::connect(&node).unwrap(), stop.clone(), resumed.clone());
-                let (mut replies, mut back) = (node.try_clone().unwrap(), client.try_clone().unwrap());
+                let mut node = UnixStream::connect(&node).unwrap();
+                let stop = stop.clone();
+                let resumed = resumed.clone();
+                let mut replies = node.try_clone().unwrap();
+                let mut back = client.try_clone().unwrap();
                 thread::spawn(move || io::copy(&mut replies, &mut back));
                 thread::spawn(move || {
                     let mut buffer = vec![0; 1 << 16];
@@ -95,11 +99,14 @@ async fn a_hold_that_grows_after_the_check_is_refused_at_execution() {
     for (number, (path, body, meanwhile, code)) in races.iter_mut().enumerate() {
         body["metadata"] = json!({ "is": MARKER });
         let write = {
-            let (api, till, path, body) = (Arc::clone(&api), till.clone(), *path, body.clone());
+            let api = Arc::clone(&api);
+            let till = till.clone();
+            let path = *path;
+            let body = body.clone();
             thread::spawn(move || api.gateway.write(&till, path, &format!("race-{number}"), &body).unwrap())
         };
         gate.stopped.recv_timeout(PATIENCE).unwrap();
-        let meanwhile = Vec::from_iter(meanwhile.iter().map(|step| serde_json::from_value(step.clone()).unwrap()));
+        let meanwhile: Vec<_> = meanwhile.iter().map(|step| serde_json::from_value(step.clone()).unwrap()).collect();
         let meanwhile = node.transaction(&meanwhile).await.unwrap().operation();
         let meanwhile = raftbank_client::request(request_id(&format!("raise-{number}")).unwrap(), None, meanwhile);
         assert_eq!(node.write(&meanwhile.unwrap()).await.unwrap().outcome, WriteOutcome::Committed);

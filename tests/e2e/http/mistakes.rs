@@ -26,7 +26,8 @@ fn fill_with_null(document: &Value, schema: &Value, body: &mut Value) {
 async fn null_is_the_same_as_an_absent_field_in_every_body() {
     let api = Api::upgraded(Plan::new(1)).await;
     let document = api.get("/openapi.json").json;
-    let (pay, cash) = (transfer("a0", "a1", "5"), json!({ "account": "a0", "amount": "5" }));
+    let pay = transfer("a0", "a1", "5");
+    let cash = json!({ "account": "a0", "amount": "5" });
     api.commit("/v1/transfers", "paid", &pay);
     for id in ["to-post", "to-void", "h1", "h2"] {
         api.commit("/v1/holds", id, &hold("a0", "a1", "5"));
@@ -62,9 +63,11 @@ async fn null_is_the_same_as_an_absent_field_in_every_body() {
         let schema = &document["paths"][route]["post"]["requestBody"]["content"]["application/json"]["schema"];
         fill_with_null(&document, schema, &mut filled);
         assert_ne!(filled, *body, "{route}");
-        let (path, id) = (route.replace("{account}", name).replace("{id}", name), format!("w{at}"));
+        let path = route.replace("{account}", name).replace("{id}", name);
+        let id = format!("w{at}");
         let first = api.post(&path, &id, &filled);
-        assert!(first.status < 300 && first.text.contains("committed"), "{route} {filled}: {}", first.text);
+        assert!(first.status < 300, "{route} {filled}: {}", first.text);
+        assert!(first.text.contains("committed"), "{route} {filled}: {}", first.text);
         let again = api.post(&path, &id, body);
         assert!(again.text.contains(r#""duplicate":true"#), "{route}: {}", again.text);
     }
@@ -90,11 +93,8 @@ async fn no_route_or_command_takes_a_date_or_a_unix_time_for_a_height() {
             "/v1/blocks/",
         ] {
             let response = api.get(&format!("{path}{number}"));
-            assert!(
-                (400..500).contains(&response.status) && response.text.contains(meant),
-                "{path}: {}",
-                response.text
-            );
+            assert!((400..500).contains(&response.status), "{path}: {}", response.text);
+            assert!(response.text.contains(meant), "{path}: {}", response.text);
         }
         assert!(api.get(&format!("/v1/events?from={number}")).text.contains("not a date or a time"));
         for command in [
@@ -112,7 +112,7 @@ async fn no_route_or_command_takes_a_date_or_a_unix_time_for_a_height() {
             "balance a0 --proof --at",
             "checkpoint --min-height",
         ] {
-            let words = Vec::from_iter(command.split(' ').chain([number]));
+            let words: Vec<_> = command.split(' ').chain([number]).collect();
             let refusal = api.cluster.ctl(0).text(&words).expect_err(command).to_string();
             assert!(refusal.contains(meant), "{command}: {refusal}");
         }
@@ -155,7 +155,8 @@ async fn json_number_is_warned_of_where_it_could_mean_cents() {
     let rows = [super::with(transfer("a0", "a1", "7"), "id", "r0"), super::with(pay, "id", "r1")];
     for path in ["/v1/transfers/batch?dry_run=true", "/v1/transfers/batch"] {
         let results = &api.post(path, "unused", &json!({ "transfers": rows })).json["results"];
-        assert!(results[0]["warnings"].is_null() && results[1]["warnings"][0].is_string(), "{results}");
+        assert!(results[0]["warnings"].is_null(), "{results}");
+        assert!(results[1]["warnings"][0].is_string(), "{results}");
     }
 }
 
@@ -171,7 +172,8 @@ async fn missing_route_names_the_one_that_captures_or_refunds() {
         ("/v1/holds/h/other", "/openapi.json"),
     ] {
         let reply = api.post(guess, "guess", &json!({}));
-        assert!(reply.status == 404 && reply.text.contains(route), "{guess}: {}", reply.text);
+        assert_eq!(reply.status, 404, "{guess}: {}", reply.text);
+        assert!(reply.text.contains(route), "{guess}: {}", reply.text);
     }
 }
 

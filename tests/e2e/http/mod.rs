@@ -78,7 +78,7 @@ impl Api {
 
     /// `arguments` are those of `token add`, separated by spaces.
     fn add_token(&self, arguments: &str) -> String {
-        self.gateway.token(&Vec::from_iter(["add"].into_iter().chain(arguments.split(' ')))).unwrap()
+        self.gateway.token(&["add"].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>()).unwrap()
     }
 
     fn post(&self, path: &str, id: &str, body: &Value) -> Answer {
@@ -100,7 +100,8 @@ impl Api {
 
     /// The events up to now, and the cursor after them.
     fn poll(&self, token: &str, query: &str, cursor: Option<&str>) -> (Vec<Value>, String) {
-        let (mut stream, mut text) = (self.gateway.connect().unwrap(), String::new());
+        let mut stream = self.gateway.connect().unwrap();
+        let mut text = String::new();
         let cursor = cursor.map(|cursor| format!("last-event-id: {cursor}\r\n")).unwrap_or_default();
         let headers = format!("authorization: Bearer {token}\r\nevent-stream-version: 2\r\n{cursor}");
         write!(stream, "GET /v1/events?follow=false&{query} HTTP/1.0\r\n{headers}\r\n").unwrap();
@@ -127,7 +128,7 @@ fn hold(from: &str, to: &str, amount: &str) -> Value {
 }
 
 fn linked(legs: &[(&str, &str, &str)]) -> Value {
-    json!({ "transfers": Vec::from_iter(legs.iter().map(|(from, to, amount)| transfer(from, to, amount))) })
+    json!({ "transfers": legs.iter().map(|(from, to, amount)| transfer(from, to, amount)).collect::<Vec<_>>() })
 }
 
 fn with(mut body: Value, field: &str, value: &str) -> Value {

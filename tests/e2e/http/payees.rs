@@ -64,7 +64,8 @@ async fn a_token_pays_only_its_payees() {
     let denial = |token: &str, path: &str, body: &Value| {
         assert_eq!(dry_run(token, path, body), DENIED, "{path} {body}");
         let response = api.gateway.write(token, &format!("/v1/{path}"), "x", body).unwrap();
-        assert!(response.status == 403 && response.text.contains("payees"), "{path}: {}", response.text);
+        assert_eq!(response.status, 403, "{path}: {}", response.text);
+        assert!(response.text.contains("payees"), "{path}: {}", response.text);
         response.text
     };
 
@@ -98,5 +99,6 @@ async fn a_token_pays_only_its_payees() {
 
     let rows = ["shop:1", "a2"].map(|to| with(transfer("a0", to, "1"), "id", to));
     let batch = api.gateway.write(&ada, "/v1/transfers/batch", "-", &json!({ "transfers": rows })).unwrap().json;
-    assert!(batch["results"][0]["outcome"] == "committed" && batch["results"][1]["status"] == 403, "{batch}");
+    assert_eq!(batch["results"][0]["outcome"], "committed", "{batch}");
+    assert_eq!(batch["results"][1]["status"], 403, "{batch}");
 }

@@ -44,7 +44,7 @@ async fn hung_disk_is_reported_and_only_its_own_gateway_is_unready() {
     });
     let (exit_code, report) = cluster.ctl(hung).object(&["doctor"]).unwrap();
     let about_syncs = report["findings"].as_array().unwrap().iter().filter(|found| found["check"] == "disk.sync");
-    assert_eq!(Vec::from_iter(about_syncs.map(|found| &found["level"])), ["problem"], "{report}");
+    assert_eq!(about_syncs.map(|found| &found["level"]).collect::<Vec<_>>(), ["problem"], "{report}");
     assert_eq!(exit_code, 1);
     for gateway in [&other, &both] {
         eventually("a gateway with a healthy node serves", || {

@@ -25,7 +25,8 @@ async fn a_customer_proves_a_purchase_and_its_refund_without_the_fee() {
 
     let get = |id: &str, query: &str| {
         let response = api.get_as(&ada, &format!("/v1/requests/{id}/receipt{query}"));
-        assert!(!response.text.contains("secret") && !response.text.contains("0.77"), "{}", response.text);
+        assert!(!response.text.contains("secret"), "{}", response.text);
+        assert!(!response.text.contains("0.77"), "{}", response.text);
         response
     };
     for (id, query, account, moved) in [
@@ -41,7 +42,7 @@ async fn a_customer_proves_a_purchase_and_its_refund_without_the_fee() {
         assert_eq!(receipt.leaf.account().map(ToString::to_string).as_deref(), account);
         let legs = receipt.leaf.movements.iter().map(|movement| &movement.leg);
         assert_eq!(
-            Vec::from_iter(legs.map(|leg| (leg.from.as_str(), leg.to.as_str(), leg.amount.amount.get()))),
+            legs.map(|leg| (leg.from.as_str(), leg.to.as_str(), leg.amount.amount.get())).collect::<Vec<_>>(),
             [moved]
         );
     }

@@ -39,7 +39,8 @@ async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
         assert_eq!(blamed(&response.json), (code, Some(leg), name), "{id}");
         let detail = response.json["detail"].as_str().unwrap();
         let names_account = detail.trim_end_matches(" does not exist").ends_with(name.unwrap_or(""));
-        assert!(detail.starts_with(&format!("leg {leg}: ")) && names_account, "{detail}");
+        assert!(detail.starts_with(&format!("leg {leg}: ")), "{detail}");
+        assert!(names_account, "{detail}");
     }
     let (_, unnamed) = api.cluster.ctl(0).object(&["credit", "world", "1"]).unwrap();
     assert!(unnamed.to_string().contains("such as world:EUR"), "{unnamed}");
@@ -52,7 +53,7 @@ async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
         (transfer("gone", "a0", "1"), ("account_closed", None, Some("gone"))),
     ];
     let rows = singles.iter().enumerate().map(|(at, (body, _))| with(body.clone(), "id", &format!("row-{at}")));
-    let batch = api.post("/v1/transfers/batch", "-", &json!({ "transfers": Vec::from_iter(rows) })).json;
+    let batch = api.post("/v1/transfers/batch", "-", &json!({ "transfers": rows.collect::<Vec<_>>() })).json;
     for (at, (body, wanted)) in singles.iter().enumerate() {
         assert_eq!(blamed(&api.post("/v1/transfers", &format!("single-{at}"), body).json), *wanted);
         assert_eq!(blamed(&batch["results"][at]), *wanted, "row {at}");
@@ -61,7 +62,8 @@ async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
     let post = |token: &str| api.gateway.write(token, "/v1/holds/held/post", "post", &json!({})).unwrap();
     assert_eq!(blamed(&post(&api.token).json), ("account_closed", None, Some("gone")));
     let limited = post(&api.gateway.token(&["add", "till", "--role", "pay", "--account", "a0"]).unwrap());
-    assert!(limited.code() == "account_closed" && !limited.text.contains("gone"), "{}", limited.text);
+    assert_eq!(limited.code(), "account_closed", "{}", limited.text);
+    assert!(!limited.text.contains("gone"), "{}", limited.text);
 
     // A refund undoes the legs from the last to the first.
     api.commit("/v1/transfers/linked", "cart", &linked(&[("a0", "b", "5"), ("a0", "a2", "1"), ("a0", "a2", "1")]));
@@ -90,7 +92,9 @@ fn pay(from: &str, to: &str, amount: u64) -> Operation {
 }
 
 fn reserve(from: &str, amount: u64, timeout_ms: u64) -> Operation {
-    let (from, to, amount) = (name(from), name("a3"), units(amount));
+    let from = name(from);
+    let to = name("a3");
+    let amount = units(amount);
     Operation::Pending { from, to, amount, timeout_ms, memo: String::new(), four_eyes: false }
 }
 
@@ -102,7 +106,8 @@ async fn later_requests_do_not_change_the_blamed_account() {
     cluster.leader().await.unwrap();
     let node = cluster.node(0).within(PATIENCE);
     for case in 0..8 {
-        let (x, y) = (&format!("x{case}"), &format!("y{case}"));
+        let x = &format!("x{case}");
+        let y = &format!("y{case}");
         let id = |at: usize| request_id(&format!("{case}:{at}")).unwrap();
         let open = |account| Operation::Open { account: name(account), asset: Asset::NONE, overdraft: 0 };
         let post = Operation::Post { pending: id(4), amount: Some(units(1)), memo: String::new() };
@@ -127,7 +132,9 @@ async fn later_requests_do_not_change_the_blamed_account() {
         let all: Vec<Request> =
             all.into_iter().enumerate().map(|(at, each)| request(id(at), None, each).unwrap()).collect();
         let mut batch = Many::default();
-        all.iter().for_each(|request| assert!(batch.push(&request.encode())));
+        for request in &all {
+            assert!(batch.push(&request.encode()));
+        }
         let written = node.write_many(batch).await.unwrap().remove(5).unwrap();
         // The next block must be later than the 1 ms hold.
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -170,6 +177,7 @@ async fn retry_of_a_refused_refund_keeps_its_outcome_and_its_cause_after_a_resta
     let till = api.add_token("till --role pay --account a2");
     for path in ["/v1/holds/held/post?dry_run=true", "/v1/holds/held/post", "/v1/holds/held/post"] {
         let refused = api.gateway.write(&till, path, "capture", &json!({})).unwrap();
-        assert!(refused.code() == "account_closed" && !refused.text.contains("shop"), "{}", refused.text);
+        assert_eq!(refused.code(), "account_closed", "{}", refused.text);
+        assert!(!refused.text.contains("shop"), "{}", refused.text);
     }
 }

@@ -15,13 +15,15 @@ use super::{Api, transfer};
 async fn two_attempts_at_refunding_the_remainder_get_one_outcome() {
     let api = Api::start(Plan::new(1)).await;
     let node = api.cluster.node(0).within(PATIENCE);
-    let (payment, id) = (request_id("paid").unwrap(), request_id("rest").unwrap());
+    let payment = request_id("paid").unwrap();
+    let id = request_id("rest").unwrap();
     let attempt = async |memo: &str| {
         let operation = node.reversal(Some(&id), &payment, None, memo.to_owned()).await.unwrap();
         request(id.clone(), None, operation).unwrap()
     };
     api.commit("/v1/transfers", "paid", &transfer("a0", "a1", "100"));
-    let (slow, different) = (attempt("").await, attempt("another memo").await);
+    let slow = attempt("").await;
+    let different = attempt("another memo").await;
     api.commit("/v1/requests/paid/reverse", "part", &json!({ "amount": "30" }));
     let fast = api.commit("/v1/requests/paid/reverse", "rest", &json!({}));
     let (written, _) = node.submit_remainder(&slow).await.unwrap();
@@ -31,13 +33,16 @@ async fn two_attempts_at_refunding_the_remainder_get_one_outcome() {
 
     for round in 0..30 {
         api.commit("/v1/transfers", &format!("t{round}"), &transfer("a0", "a1", "100"));
-        let (gateway, token, path) = (&api.gateway, &api.token, &format!("/v1/requests/t{round}/reverse"));
+        let gateway = &api.gateway;
+        let token = &api.token;
+        let path = &format!("/v1/requests/t{round}/reverse");
         let refunds = [("q", json!({ "amount": "30" })), ("r", json!({})), ("r", json!({}))];
         let [_, one, other] = thread::scope(|scope| {
             let send = |(id, body)| scope.spawn(move || gateway.write(token, path, &format!("{id}{round}"), &body));
             refunds.map(send).map(|sent| sent.join().unwrap().unwrap())
         });
-        assert!(one.json["height"].is_u64() && one.json["height"] == other.json["height"], "{one:?} {other:?}");
+        assert!(one.json["height"].is_u64(), "{one:?} {other:?}");
+        assert!(one.json["height"] == other.json["height"], "{one:?} {other:?}");
     }
 }
 
@@ -45,7 +50,8 @@ async fn two_attempts_at_refunding_the_remainder_get_one_outcome() {
 async fn healed_follower_distinguishes_a_duplicate_from_a_first_attempt() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (isolated, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    let isolated = (leader + 1) % 3;
+    let third = (leader + 2) % 3;
     cluster.converged().await.unwrap();
     partition(&cluster, &[&[isolated], &[leader, third]]).await.unwrap();
     let [repeat, first] = ["repeat", "first"].map(|id| load::transfer(id, "a0", "a1", 1).unwrap());

@@ -33,7 +33,7 @@ fn summary(answer: &Value) -> String {
     let effect = |effect: &Value| format!("{}>{} {}", effect["from"], effect["to"], effect["amount"]);
     let text = match answer.get("code") {
         Some(code) => format!("{code} {}", answer["account"]),
-        None => Vec::from_iter(answer["effects"].as_array().into_iter().flatten().map(effect)).join(", "),
+        None => answer["effects"].as_array().into_iter().flatten().map(effect).collect::<Vec<_>>().join(", "),
     };
     text.replace('"', "")
 }
@@ -70,7 +70,7 @@ async fn every_write_and_retry_has_its_effects_after_at_most_one_read() {
     let send = |path: &str, id: &str, body: &Value| api.gateway.write(&customer, path, id, body).unwrap().json;
     for round in ["first", "retry", "evicted", "older node"] {
         if round == "evicted" {
-            let mut rows = Vec::from_iter((0..200).map(|n| with(transfer("a3", "a0", "1"), "id", &format!("r{n}"))));
+            let mut rows: Vec<_> = (0..200).map(|n| with(transfer("a3", "a0", "1"), "id", &format!("r{n}"))).collect();
             rows[9]["to"] = json!("nobody");
             let results = api.post("/v1/transfers/batch", "batch", &json!({ "transfers": rows })).json;
             assert_eq!(summary(&results["results"][9]), "unknown_account nobody");
@@ -84,7 +84,8 @@ async fn every_write_and_retry_has_its_effects_after_at_most_one_read() {
         for (path, id, body, expected) in writes() {
             assert_eq!(summary(&send(&format!("{path}?dry_run=true"), id, &body)), expected, "{round}: dry {id}");
             tap.take();
-            let (answer, sent) = (send(path, id, &body), tap.take());
+            let answer = send(path, id, &body);
+            let sent = tap.take();
             assert_eq!(summary(&answer), expected, "{round}: {answer}");
             assert_eq!(answer["duplicate"], round != "first", "{round}: {answer}");
             assert!(

@@ -83,6 +83,7 @@ async fn spend_token_pays_within_limits_and_cannot_backdate_or_open_accounts() {
     let refund = steps([op("reverse", json!({ "request": "in" }))]);
     for (path, body) in [("/v1/requests/in/reverse", json!({})), ("/v1/transactions", refund)] {
         let response = api.gateway.write(&ada, path, "large", &body).unwrap();
-        assert!(response.code() == "above_limit" && !response.text.contains("hold"), "{}", response.text);
+        assert_eq!(response.code(), "above_limit", "{}", response.text);
+        assert!(!response.text.contains("hold"), "{}", response.text);
     }
 }

@@ -21,13 +21,16 @@ const LEGS: usize = 50;
 async fn long_ledger() -> Api {
     let api = Api::upgraded(Plan::new(1)).await;
     let request = with_long_metadata(steps(vec![op("transfer", transfer("a0", "a1", "1")); LEGS]));
-    (0..REQUESTS).for_each(|number| _ = api.commit("/v1/transactions", &format!("long-{number}"), &request));
+    for number in 0..REQUESTS {
+        _ = api.commit("/v1/transactions", &format!("long-{number}"), &request);
+    }
     api
 }
 
 /// Adds 8 kB of metadata, which every row of the request repeats.
 fn with_long_metadata(mut request: Value) -> Value {
-    request["metadata"] = Map::from_iter((0..16).map(|key| (format!("key{key}"), json!("x".repeat(500))))).into();
+    request["metadata"] =
+        (0..16).map(|key| (format!("key{key}"), json!("x".repeat(500)))).collect::<Map<_, _>>().into();
     request
 }
 
@@ -42,7 +45,8 @@ impl Response {
         let mut stream = api.gateway.connect().unwrap();
         let headers = format!("host: ledger\r\nconnection: close\r\nauthorization: Bearer {token}");
         write!(stream, "GET {path} HTTP/{version}\r\n{headers}\r\n\r\n").unwrap();
-        let (mut head, mut body) = (String::new(), BufReader::new(stream));
+        let mut head = String::new();
+        let mut body = BufReader::new(stream);
         while !head.ends_with("\r\n\r\n") {
             assert_ne!(body.read_line(&mut head).unwrap(), 0, "{head}");
         }
@@ -76,7 +80,7 @@ impl Response {
 /// Starts `bankctl` and waits for its first output. The rest waits in a full pipe.
 fn stalled(api: &Api, line: &str) -> Child {
     // As long as the gateway waits for a dead node.
-    let mut command = api.cluster.ctl(0).within("5s").command(&Vec::from_iter(line.split(' '))).unwrap();
+    let mut command = api.cluster.ctl(0).within("5s").command(&line.split(' ').collect::<Vec<_>>()).unwrap();
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
     child
@@ -87,14 +91,14 @@ fn stalled(api: &Api, line: &str) -> Child {
 async fn stalled_readers_are_bounded_and_block_neither_payments_nor_short_reports() {
     let api = long_ledger().await;
     let open = |token: &str| Response::open(&api, token, STATEMENT, "1.1");
-    let mut readers = Vec::from_iter((0..10).map(|_| open(&api.token)));
+    let mut readers: Vec<_> = (0..10).map(|_| open(&api.token)).collect();
     assert!(readers.iter().all(|reader| reader.status() == "200" && reader.head.contains("x-accel-buffering: no")));
     assert_eq!(api.get(STATEMENT).code(), "too_many_requests");
     api.commit("/v1/transfers", "meanwhile", &transfer("a0", "a1", "1"));
     assert_eq!(api.get(&format!("{STATEMENT}?limit=1")).status, 200);
 
     let other = api.add_token("other --role read");
-    let mut others = Vec::from_iter((0..6).map(|_| open(&other)));
+    let mut others: Vec<_> = (0..6).map(|_| open(&other)).collect();
     assert_eq!(api.get_as(&other, STATEMENT).code(), "overloaded");
     assert!(api.get_as(&other, "/v1/accounts/a2/statement").headers.contains_key("content-length"));
 
@@ -138,9 +142,8 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
         scope.spawn(|| {
             let mut body = Vec::new();
             framed.body.read_to_end(&mut body).unwrap_err();
-            assert!(
-                body.starts_with(b"; raftbank begin ") && !String::from_utf8_lossy(&body).contains("; raftbank end")
-            );
+            assert!(body.starts_with(b"; raftbank begin "));
+            assert!(!String::from_utf8_lossy(&body).contains("; raftbank end"));
         });
         for response in responses {
             assert_eq!(response.status(), "200");
@@ -150,8 +153,10 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
             scope.spawn(move || {
                 let output = child.wait_with_output().unwrap();
                 let text = String::from_utf8_lossy(&output.stdout);
-                assert!(!output.status.success() && text.lines().last().unwrap().starts_with(last), "{line}");
-                assert!(!text.contains("\nclosing") && !text.contains("}]"), "{line}");
+                assert!(!output.status.success(), "{line}");
+                assert!(text.lines().last().unwrap().starts_with(last), "{line}");
+                assert!(!text.contains("\nclosing"), "{line}");
+                assert!(!text.contains("}]"), "{line}");
             });
         }
     });
@@ -164,10 +169,11 @@ async fn a_stalled_chain_export_blocks_no_payment_and_fails_when_cut_off() {
     // 16 MB, in more blocks than a connection to a node buffers.
     for block in 0..200 {
         let row = |row| with_long_metadata(with(transfer("a0", "a1", "1"), "id", &format!("{block}-{row}")));
-        let batch = json!({ "transfers": Vec::from_iter((0..10).map(row)) });
+        let batch = json!({ "transfers": (0..10).map(row).collect::<Vec<_>>() });
         assert_eq!(api.post("/v1/transfers/batch", "-", &batch).status, 200);
     }
-    let (auditor, chain) = (api.add_token("auditor --role audit"), api.cluster.ctl(0).text(&["export"]).unwrap());
+    let auditor = api.add_token("auditor --role audit");
+    let chain = api.cluster.ctl(0).text(&["export"]).unwrap();
     let [whole, mut cut] =
         ["1.1", "1.0"].map(|version| Response::open(&api, &auditor, "/v1/export?format=chain", version));
     api.commit("/v1/transfers", "meanwhile", &transfer("a0", "a1", "1"));
@@ -192,15 +198,19 @@ async fn pages_join_to_the_whole_statement() {
     }
     let ctl = api.cluster.ctl(0);
     for from in ["0", "2020-01-01"] {
-        let (path, words) = (format!("{STATEMENT}?from={from}"), ["statement", "a0", "--from", from]);
-        let (whole, whole_csv) = (api.get(&path).json, ctl.text(&[&words[..], &["-o", "csv"]].concat()).unwrap());
+        let path = format!("{STATEMENT}?from={from}");
+        let words = ["statement", "a0", "--from", from];
+        let whole = api.get(&path).json;
+        let whole_csv = ctl.text(&[&words[..], &["-o", "csv"]].concat()).unwrap();
         assert_eq!(whole.get("next"), None);
-        let (mut postings, mut csv, mut after) = (Vec::new(), Vec::new(), None::<String>);
+        let mut postings = Vec::new();
+        let mut csv = Vec::new();
+        let mut after = None::<String>;
         loop {
             let cursor = after.as_ref().map(|after| format!("&after={after}")).unwrap_or_default();
             let page = api.get(&format!("{path}&limit=3{cursor}")).json;
             let flags = ["--limit", "3"].into_iter().chain(after.iter().flat_map(|after| ["--after", after]));
-            let words = Vec::from_iter(words.into_iter().chain(flags));
+            let words: Vec<_> = words.into_iter().chain(flags).collect();
             let printed = ctl.json(&words).unwrap();
             assert_eq!((&printed["postings"], printed.get("next")), (&page["postings"], page.get("next")));
             assert_eq!([&page["closing"], &page["in"]], [&whole["closing"], &whole["in"]]);
@@ -215,7 +225,7 @@ async fn pages_join_to_the_whole_statement() {
         }
         assert!(postings.len() >= 7);
         assert_eq!(Value::from(postings), whole["postings"]);
-        assert_eq!(csv, Vec::from_iter(whole_csv.lines().skip(1)));
+        assert_eq!(csv, whole_csv.lines().skip(1).collect::<Vec<_>>());
     }
     for (query, code) in [("limit=0", "bad_limit"), ("limit=1001", "bad_limit"), ("after=x", "bad_cursor")] {
         assert_eq!(api.get(&format!("{STATEMENT}?{query}")).code(), code);
@@ -229,12 +239,15 @@ async fn pages_join_to_the_whole_statement() {
 async fn a_journal_comes_in_bounded_pieces_when_legs_repeat_long_metadata() {
     let api = Api::upgraded(Plan::new(1)).await;
     let request = with_long_metadata(linked(&[("a0", "a1", "1"); LEGS]));
-    (0..5).for_each(|number| _ = api.commit("/v1/transfers/linked", &format!("long-{number}"), &request));
+    for number in 0..5 {
+        _ = api.commit("/v1/transfers/linked", &format!("long-{number}"), &request);
+    }
     let export = |query: &str| {
         let response = Response::open(&api, &api.token, &format!("/v1/export?format=hledger{query}"), "1.1");
         String::from_utf8(response.read().unwrap()).unwrap()
     };
-    let (plain, framed) = (export(""), export("&framed=true"));
+    let plain = export("");
+    let framed = export("&framed=true");
     let nonce = framed.lines().next().unwrap().strip_prefix("; raftbank begin ").unwrap();
     assert!(framed == format!("; raftbank begin {nonce}\n{plain}; raftbank end {nonce}\n"));
     let node = api.cluster.node(0);

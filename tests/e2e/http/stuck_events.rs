@@ -24,7 +24,7 @@ async fn block_that_cannot_be_read_is_logged_once_with_its_height() {
     let listen = || api.gateway.listen(&api.token, height, None).unwrap();
     let warnings = || {
         let log = std::fs::read_to_string(api.cluster.file("httpd.log")).unwrap();
-        Vec::from_iter(log.lines().filter(|line| line.contains("event streams are stuck")).map(str::to_owned))
+        log.lines().filter(|line| line.contains("event streams are stuck")).map(str::to_owned).collect::<Vec<_>>()
     };
     // On a busy machine, a stream can end before enough of its reads have failed.
     eventually("the warning", || {
@@ -34,7 +34,8 @@ async fn block_that_cannot_be_read_is_logged_once_with_its_height() {
         !warnings().is_empty()
     });
     let [warning] = &warnings()[..] else { panic!("{}", api.gateway.log()) };
-    assert!(warning.contains(&format!("block {height},")) && warning.contains("an injected failure"), "{warning}");
+    assert!(warning.contains(&format!("block {height},")), "{warning}");
+    assert!(warning.contains("an injected failure"), "{warning}");
 
     tap.heal();
     assert_eq!(listen().next_event().unwrap().unwrap()["id"], "captured");

@@ -13,7 +13,9 @@ const ZONES: [(&str, i32); 2] = [("Pacific/Kiritimati", 14), ("Etc/GMT+12", -12)
 
 fn avoid_every_midnight() {
     avoid_midnight();
-    ZONES.iter().for_each(|(_, hours)| avoid_midnight_at((*hours).into()));
+    for (_, hours) in &ZONES {
+        avoid_midnight_at((*hours).into());
+    }
 }
 
 fn ids(postings: &Value) -> Vec<&str> {
@@ -61,13 +63,13 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
         let shown = ctl.json(&["time-zone"]).unwrap();
         assert_eq!([&shown["time_zone"], &shown["today"]], [zone, &today]);
         let expected = ["paid", "captured", "drawn", "part", "rest"].map(id).into_iter().chain([id("file") + ":1"]);
-        let expected = Vec::from_iter(expected);
+        let expected: Vec<_> = expected.collect();
         let by_http = api.get("/v1/accounts/a1/statement?from=today&to=today").json;
         let by_bankctl = ctl.json(&["statement", "a1", "--from", "today"]).unwrap();
         for statement in [by_http, by_bankctl] {
             // The initial balance may count on the same day.
             assert!(
-                ids(&statement["postings"]).ends_with(&Vec::from_iter(expected.iter().map(String::as_str))),
+                ids(&statement["postings"]).ends_with(&expected.iter().map(String::as_str).collect::<Vec<_>>()),
                 "{statement}"
             );
         }
@@ -94,7 +96,11 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
         let found = api.get(&format!("/v1/search?account={account}&from={today}&to={today}")).json;
         let whole = api.get(&format!("/v1/accounts/{account}/history")).json;
         for rows in [&history["postings"], &found["requests"], &whole["postings"]] {
-            assert_eq!(Vec::from_iter(rows.as_array().unwrap().iter().map(|row| &row["date"])), [&today; 4], "{rows}");
+            assert_eq!(
+                rows.as_array().unwrap().iter().map(|row| &row["date"]).collect::<Vec<_>>(),
+                [&today; 4],
+                "{rows}"
+            );
         }
         for id in &unmoved {
             assert!(ctl.text(&["show", id]).unwrap().contains(&format!("date     {today}")), "{id}");
@@ -103,7 +109,8 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
         let cookie = format!("raftbank={}", api.token);
         let page = |path: &str| api.gateway.ask("", &format!("GET {path}"), &[("cookie", &cookie)], None).unwrap().text;
         let listed = page(&format!("/payments?account=a2&type=hold&from={today}&to={today}"));
-        assert!(listed.contains(&id("open")) && !listed.contains("(value)"), "{listed}");
+        assert!(listed.contains(&id("open")), "{listed}");
+        assert!(!listed.contains("(value)"), "{listed}");
         assert!(page(&format!("/account?name={account}&from={today}&to={today}")).contains(&id("open")));
         // The index's tag for a later date goes by the day in UTC.
         let tomorrow = Day::local(paid["time_ms"].as_u64().unwrap() + 86_400_000, hours * 3_600).to_string();
@@ -204,7 +211,8 @@ fn report_warns_of_a_local_time_that_is_another_moment_in_the_ledgers_zone() {
     };
     let advised = "2024-11-30T18:00 Asia/Tokyo";
     let text = warning("UTC", "2024-11-30T18:00");
-    assert!(text.contains("2024-12-01 03:00:00 JST") && text.contains(advised), "{text}");
+    assert!(text.contains("2024-12-01 03:00:00 JST"), "{text}");
+    assert!(text.contains(advised), "{text}");
     assert_eq!(warning("JST-9", "2024-11-30T18:00"), "");
     for clear in [advised, "2024-11-30T18:00Z", "2024-11-30 18:00 +01:00", "2024-11-30", "-7d"] {
         assert_eq!(warning("UTC", clear), "", "{clear}");

@@ -11,16 +11,15 @@ use super::cluster_tokens::{ends_everywhere, run, start, status, token};
 
 /// Runs a command whose output goes to a full disk, or to a pipe whose reader leaves without reading.
 fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) -> String {
-    let mut command = gateway.token_command(&Vec::from_iter(arguments.split(' '))).unwrap();
+    let mut command = gateway.token_command(&arguments.split(' ').collect::<Vec<_>>()).unwrap();
     let out = if is_pipe { Stdio::piped() } else { File::create("/dev/full").unwrap().into() };
     let mut child = command.stdout(out).stderr(Stdio::piped()).spawn().unwrap();
     drop(child.stdout.take());
     let output = child.wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        output.status.code() == Some(1) && said.contains("was withdrawn") && !said.contains("Renewed"),
-        "{output:?}"
-    );
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(said.contains("was withdrawn"), "{output:?}");
+    assert!(!said.contains("Renewed"), "{output:?}");
     said.into_owned()
 }
 
@@ -67,7 +66,8 @@ async fn local_token_takes_no_name_or_prefix_of_the_cluster() {
     token(&gateways[0], "add shop --role pay --ids shop:");
     for (arguments, why) in [("till --role pay --ids shop:", "overlaps"), ("shop --role read", "already exists")] {
         let (exit_code, said) = run(&gateways[0], &format!("add --local {arguments}"));
-        assert!(exit_code == 2 && said.contains(why), "{said}");
+        assert_eq!(exit_code, 2, "{said}");
+        assert!(said.contains(why), "{said}");
     }
 }
 

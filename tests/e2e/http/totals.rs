@@ -24,7 +24,9 @@ fn euros(accounts: u64, positive: &str, negative: &str) -> Value {
 #[tokio::test]
 async fn an_attestation_is_recorded_retried_and_proven() {
     let api = with_customers(Plan { level: 3, ..Plan::new(3) }).await;
-    let (ctl, body, owed) = (api.cluster.ctl(1), json!({ "prefix": "customer:" }), euros(2, "70.00", "-5.00"));
+    let ctl = api.cluster.ctl(1);
+    let body = json!({ "prefix": "customer:" });
+    let owed = euros(2, "70.00", "-5.00");
     let tried = api.post("/v1/attestations?dry_run=true", "owed", &body).json;
     assert_eq!((&tried["totals"], &tried["dry_run"]), (&owed, &json!(true)));
     let first = api.commit("/v1/attestations", "owed", &body);
@@ -40,7 +42,8 @@ async fn an_attestation_is_recorded_retried_and_proven() {
     }
     assert_eq!(api.post("/v1/attestations", "owed", &json!({ "prefix": "c" })).json["code"], "id_reused");
     let text = ctl.text(&["attest", "customer:"]).unwrap();
-    assert!(text.contains("as of height") && text.contains("71.00     -5.00  EUR"), "{text}");
+    assert!(text.contains("as of height"), "{text}");
+    assert!(text.contains("71.00     -5.00  EUR"), "{text}");
 
     let receipt = api.get("/v1/requests/owed/receipt").json["receipt"].clone();
     let receipt = Receipt::parse(receipt.as_str().unwrap()).unwrap();
@@ -66,7 +69,8 @@ async fn an_attestation_is_recorded_retried_and_proven() {
 #[tokio::test]
 async fn totals_are_read_at_any_point_and_before_level_3() {
     let api = with_customers(Plan { level: 2, ..Plan::new(1) }).await;
-    let (ctl, height) = (api.cluster.ctl(0), api.height());
+    let ctl = api.cluster.ctl(0);
+    let height = api.height();
     for (prefix, at, expected) in [
         ("customer:", None, euros(2, "70.00", "-5.00")),
         ("customer:2", None, euros(1, "0.00", "-5.00")),
@@ -77,15 +81,16 @@ async fn totals_are_read_at_any_point_and_before_level_3() {
     ] {
         let query = at.as_ref().map(|at| format!("&at={at}")).unwrap_or_default();
         assert_eq!(api.get(&format!("/v1/totals?prefix={prefix}{query}")).json["totals"], expected, "{prefix} {at:?}");
-        let words = Vec::from_iter(["totals", prefix].into_iter().chain(at.iter().flat_map(|at| ["--at", at])));
+        let words: Vec<_> = ["totals", prefix].into_iter().chain(at.iter().flat_map(|at| ["--at", at])).collect();
         assert_eq!(ctl.json(&words).unwrap()["totals"], expected, "{words:?}");
     }
     let dates = ["2020-01-31", "2199-01-01"].map(|at| api.get(&format!("/v1/totals?at={at}")).json["date"].clone());
-    assert!(dates[0] == "2020-01-31" && dates[1].as_str().unwrap() < "2199", "{dates:?}");
+    assert_eq!(dates[0], "2020-01-31", "{dates:?}");
+    assert!(dates[1].as_str().unwrap() < "2199", "{dates:?}");
     let all = &api.get("/v1/totals").json["totals"][0];
     assert_eq!(all["negative"], format!("-{}", all["positive"].as_str().unwrap()));
     let csv = ctl.text(&["-o", "csv", "totals", "customer:"]).unwrap();
-    assert_eq!(Vec::from_iter(csv.lines()), ["asset,accounts,positive,negative", "EUR,2,70.00,-5.00"]);
+    assert_eq!(csv.lines().collect::<Vec<_>>(), ["asset,accounts,positive,negative", "EUR,2,70.00,-5.00"]);
     assert_eq!(api.post("/v1/attestations", "a", &json!({ "prefix": "" })).json["code"], "upgrade_required");
     assert_eq!(api.height(), height);
 }
@@ -119,7 +124,8 @@ async fn only_a_token_that_covers_the_whole_prefix_learns_its_totals() {
             let retry = api.gateway.write(&token, path, "owed", &body).unwrap();
             assert_eq!(retry.status, if attests { 200 } else { 403 }, "{rights}: {}", retry.text);
         }
-        let (mut listener, mut received) = (api.gateway.listen(&token, 0, None).unwrap(), String::new());
+        let mut listener = api.gateway.listen(&token, 0, None).unwrap();
+        let mut received = String::new();
         while !received.contains("\"last\"") {
             received += &listener.next_event().unwrap().unwrap().to_string();
         }

@@ -58,11 +58,11 @@ async fn rows_are_paged_at_one_height_and_limited_to_the_tokens_accounts() {
     assert_eq!(ctl.json(&report).unwrap()["rows"], json!([tea]));
     let csv = ctl.text(&[&["-o", "csv"], &report[..]].concat()).unwrap();
     assert_eq!(
-        Vec::from_iter(csv.lines()),
+        csv.lines().collect::<Vec<_>>(),
         ["account,asset,opening,in,out,closing", "sales:tea,EUR,10.00,7.50,0.50,17.00"]
     );
     let table = ctl.text(&["turnover", "sales:", "--group", "month"]).unwrap();
-    assert_eq!(Vec::from_iter(table.lines().last().unwrap().split_whitespace()), ["sum", "121.50", "0.50", "EUR"]);
+    assert_eq!(table.lines().last().unwrap().split_whitespace().collect::<Vec<_>>(), ["sum", "121.50", "0.50", "EUR"]);
 
     for (query, code) in [
         ("group=week", "bad_argument"),
@@ -110,9 +110,9 @@ async fn hledger_computes_the_same_figures_from_a_random_history() {
     let hledger = |query: &str| -> Option<BTreeMap<String, String>> {
         let arguments =
             ["-f", "journal", "balance", "^sales:", "--flat", "-O", "csv"].into_iter().chain(query.split(' '));
-        let table = accounting::run(&ctl, "hledger", &Vec::from_iter(arguments)).unwrap()?;
+        let table = accounting::run(&ctl, "hledger", &arguments.collect::<Vec<_>>()).unwrap()?;
         let cell = |cell: &str| cell.trim_matches(['"', '-']).trim_end_matches(" EUR").to_owned();
-        let rows = Vec::from_iter(table.lines().map(|row| Vec::from_iter(row.split(',').map(cell))));
+        let rows: Vec<_> = table.lines().map(|row| row.split(',').map(cell).collect::<Vec<_>>()).collect();
         let (total, rows) = rows.split_last()?;
         let sums: Vec<_> = match query.contains("--period") {
             true => rows[0].iter().cloned().zip(total.iter().cloned()).skip(1).collect(),
@@ -142,6 +142,6 @@ async fn hledger_computes_the_same_figures_from_a_random_history() {
     // hledger widens a span to whole months.
     let months = api.get("/v1/turnover?prefix=sales:&to=2024-12-31&group=month").json;
     let month = |row: &Value| (row["month"].as_str().unwrap().to_owned(), row["in"].as_str().unwrap().to_owned());
-    let months = BTreeMap::from_iter(months["rows"].as_array().unwrap().iter().map(month));
+    let months: BTreeMap<_, _> = months["rows"].as_array().unwrap().iter().map(month).collect();
     assert_eq!(Some(months), hledger("date:2024-10-01..2025-01-01 amt:>0 --period monthly"));
 }

@@ -18,7 +18,7 @@ fn forced(mut body: Value) -> Value {
 
 /// Some fields of each object in a list.
 fn columns(list: &[Value], fields: &[&str]) -> Value {
-    list.iter().map(|row| Value::from_iter(fields.iter().map(|field| row.pointer(field).cloned()))).collect()
+    list.iter().map(|row| fields.iter().map(|field| row.pointer(field).cloned()).collect::<Value>()).collect()
 }
 
 fn effects(done: &Value) -> Value {
@@ -65,7 +65,8 @@ async fn a_wallet_is_opened_drawn_on_charged_back_and_streamed() {
     let frozen = json!([["cash", true], ["promo", null], ["world", null]]);
     assert_eq!(columns(listed["accounts"].as_array().unwrap(), &["/account", "/frozen"]), frozen);
     let risk = api.add_token("risk --role pay,force --account cash");
-    let (path, top_up) = ("/v1/requests/signup/reverse", json!({ "step": 3 }));
+    let path = "/v1/requests/signup/reverse";
+    let top_up = json!({ "step": 3 });
     assert_eq!(api.outcome(&risk, path, "gently", &top_up), "422 account_frozen");
     assert_eq!(api.post(path, "chargeback", &forced(top_up.clone())).code(), "not_permitted");
     assert_eq!(api.outcome(&risk, path, "chargeback", &forced(json!({ "step": 2 }))), "403 account_not_permitted");

@@ -129,7 +129,7 @@ fn refused_rows_name_their_accounts() -> Result<()> {
     let expected = [vec![json!("nobody"); 1_000], vec![Value::Null, json!("shop"), json!("gone")]].concat();
     for is_rerun in [false, true] {
         let printed = ledger.run("-o jsonl transfer --batch - --id-prefix r", &file, 3)?;
-        let rows = Vec::from_iter(printed.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
+        let rows: Vec<_> = printed.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()).collect();
         ensure!(rows.iter().map(|row| &row["account"]).eq(&expected), "{printed}");
         ensure!(rows.iter().all(|row| row["duplicate"] == is_rerun), "{printed}");
     }

@@ -114,7 +114,8 @@ fn a_refusal_names_its_step_and_a_dry_run_leaves_the_id_free() -> Result<()> {
         assert_eq!(ctl.json(&words(&format!("{line} --id t --dry-run")))?["dry_run"], true, "{line}");
     }
     let preview = ctl.run_with(&words("linked - --dry-run"), b"buyer,seller,1\nfees,buyer,1\n")?;
-    assert!(preview.status.success() && String::from_utf8(preview.stderr)?.contains("insufficient_funds"));
+    assert!(preview.status.success());
+    assert!(String::from_utf8(preview.stderr)?.contains("insufficient_funds"));
     let (_, tried) = transact(&ctl, steps("1"), "--id t --dry-run")?;
     assert_eq!(ctl.json(&["status"])?["height"], height);
     let (code, done) = transact(&ctl, steps("1"), "--id t")?;
@@ -216,7 +217,9 @@ fn metadata_is_found_and_exported_and_stays_text() -> Result<()> {
     for line in ["export --format csv", "-o csv statement fees", "-o csv history fees"] {
         let csv = ctl.text(&words(line))?;
         assert!(csv.lines().next().is_some_and(|header| header.ends_with(",metadata")), "{csv}");
-        assert!(csv.contains(r#""{""order"":""17""}""#) && !csv.contains(";=") && !csv.contains('\u{202e}'), "{csv}");
+        assert!(csv.contains(r#""{""order"":""17""}""#), "{csv}");
+        assert!(!csv.contains(";="), "{csv}");
+        assert!(!csv.contains('\u{202e}'), "{csv}");
     }
     let expected = accounts(&ctl, &[])?;
     for (name, found) in programs(&ctl, &[], END)? {
@@ -240,7 +243,8 @@ fn metadata_is_found_and_exported_and_stays_text() -> Result<()> {
 #[test]
 fn a_search_by_metadata_follows_its_pages() -> Result<()> {
     let (_up, ctl, _dir) = market()?;
-    let (rows, line) = ("buyer,seller,0.01\n".repeat(1_001), words("transfer --batch - --id-prefix p --meta run=7"));
+    let rows = "buyer,seller,0.01\n".repeat(1_001);
+    let line = words("transfer --batch - --id-prefix p --meta run=7");
     for _ in 0..2 {
         let output = ctl.run_with(&line, rows.as_bytes())?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

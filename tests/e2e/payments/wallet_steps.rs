@@ -61,7 +61,7 @@ fn words(line: &str) -> Vec<&str> {
 /// These fields of each item of a list, separated by spaces.
 fn rows(list: &Value, fields: &str) -> Vec<String> {
     let cell = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let row = |item: &Value| Vec::from_iter(fields.split(' ').map(|field| cell(&item[field]))).join(" ");
+    let row = |item: &Value| fields.split(' ').map(|field| cell(&item[field])).collect::<Vec<_>>().join(" ");
     list.as_array().unwrap_or_else(|| panic!("no list: {list}")).iter().map(row).collect()
 }
 
@@ -99,7 +99,7 @@ async fn wallets_need_no_read_before_a_write() -> Result<()> {
 
 fn onboarding_is_atomic(bank: &Bank) -> Result<()> {
     let many = (0..128).map(|number| json!({ "op": "open", "account": format!("user:{number}"), "asset": "USD" }));
-    let many = Value::from_iter(many);
+    let many: Value = many.collect();
     for is_retry in [false, true] {
         assert_eq!(bank.transact(&many, "--id users --meta cohort=1")?["duplicate"], is_retry);
     }
@@ -124,7 +124,7 @@ fn onboarding_is_atomic(bank: &Bank) -> Result<()> {
 }
 
 fn invalid_steps_are_named(bank: &Bank) -> Result<()> {
-    let nine = Value::from_iter((0..9).map(|number| format!("user:{number}")));
+    let nine: Value = (0..9).map(|number| format!("user:{number}")).collect();
     for (step, cause) in [
         (json!({ "op": "draw", "from": [], "to": "a0" }), "0 sources"),
         (json!({ "op": "draw", "from": nine, "to": "a1" }), "9 sources"),
@@ -149,7 +149,7 @@ fn annotations_merge(bank: &Bank) -> Result<()> {
     bank.text("annotate user:0 --meta kyc=passed --meta tier=")?;
     assert_eq!(bank.json("balance user:0")?["metadata"], json!({ "cohort": "1", "kyc": "passed" }));
 
-    let pairs = String::from_iter((0..14).map(|number| format!(" --meta k{number}=v")));
+    let pairs: String = (0..14).map(|number| format!(" --meta k{number}=v")).collect();
     bank.text(&format!("annotate user:0{pairs}"))?;
     for flags in ["", "--dry-run"] {
         assert_eq!(bank.0.fails(2, &words(&format!("annotate user:0 --meta more=1 {flags}")))?, "bad_metadata");

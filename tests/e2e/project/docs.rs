@@ -68,7 +68,8 @@ fn links(line: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_link_resolves() -> Result<()> {
-    let (mut wrong, mut count) = (Vec::new(), 0);
+    let mut wrong = Vec::new();
+    let mut count = 0;
     for path in pages()? {
         let text = fs::read_to_string(&path)?;
         for target in prose(&text).flat_map(links).filter(|target| !target.starts_with("https://")) {
@@ -92,7 +93,7 @@ fn every_link_resolves() -> Result<()> {
 /// The page and heading of each `(PAGE.md, Heading)` in a source file. A citation may span lines.
 fn citations(source: &str) -> Vec<(String, String)> {
     let words = source.split_whitespace().filter(|word| !["\\", "///", "//", "#"].contains(word));
-    let text = Vec::from_iter(words).join(" ");
+    let text = words.collect::<Vec<_>>().join(" ");
     let parenthesized = text.split('(').filter_map(|rest| rest.split_once(')')?.0.split_once(", "));
     parenthesized
         .filter(|(name, _)| name.ends_with(".md") && !name.contains([' ', '/']))
@@ -103,7 +104,10 @@ fn citations(source: &str) -> Vec<(String, String)> {
 #[test]
 #[ignore = "slow"]
 fn pages_cited_in_code_exist() -> Result<()> {
-    let (mut sources, mut wrong, mut count, mut cited) = (Vec::new(), Vec::new(), 0, 0);
+    let mut sources = Vec::new();
+    let mut wrong = Vec::new();
+    let mut count = 0;
+    let mut cited = 0;
     let suffixes = [".rs", ".py", ".sh", ".toml", ".service", ".target", "justfile", "run", "build-deb"];
     files(&workspace(), &suffixes, &mut sources)?;
     for path in sources.iter().filter(|path| !path.ends_with("tests/e2e/project/docs.rs")) {
@@ -237,7 +241,7 @@ fn tour_names_files_and_functions_that_exist() -> Result<()> {
     let text = page("internals/tour.md")?;
     let mut visited = BTreeSet::new();
     for row in text.lines().filter(|line| line.starts_with("| ") && line.as_bytes()[2].is_ascii_digit()) {
-        let cells = Vec::from_iter(row.split(" | "));
+        let cells: Vec<_> = row.split(" | ").collect();
         let file = cells[1].trim_matches('`');
         let source = fs::read_to_string(workspace().join(file)).with_context(|| file.to_owned())?;
         for function in cells[2].split(", ").map(|name| name.trim_matches('`')) {

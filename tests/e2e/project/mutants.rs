@@ -61,6 +61,6 @@ fn every_mutant_has_a_site_or_a_patch() {
         assert_eq!(guarded(&patch), own, "{name}.patch must guard its bug with its own mutant");
         found.extend(own);
     }
-    let lost = Vec::from_iter(Mutant::ALL.into_iter().filter(|mutant| !found.contains(&format!("{mutant:?}"))));
+    let lost: Vec<_> = Mutant::ALL.into_iter().filter(|mutant| !found.contains(&format!("{mutant:?}"))).collect();
     assert!(lost.is_empty(), "neither in a rules/mutants.rs nor in {}: {lost:?}", patches::DIR);
 }

@@ -168,8 +168,10 @@ async fn checkpoints_survive_leader_loss_but_need_a_quorum() {
     let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message }) = &reply else {
         panic!("{reply:?}")
     };
-    assert!(code == "no_checkpoint" && message.contains("chain has only"), "{reply:?}");
-    assert!(begun.elapsed() >= Duration::from_millis(u64::from(SHORT_MS)) && begun.elapsed() < PATIENCE);
+    assert_eq!(code, "no_checkpoint", "{reply:?}");
+    assert!(message.contains("chain has only"), "{reply:?}");
+    assert!(begun.elapsed() >= Duration::from_millis(u64::from(SHORT_MS)));
+    assert!(begun.elapsed() < PATIENCE);
     // Its older checkpoint is still valid.
     let old = checkpoint(&cluster, isolated, 1, &keys).await;
     assert!(old.head.size <= third);

@@ -110,7 +110,9 @@ async fn a_backup_that_a_former_key_signed_later_is_untrusted() {
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     // The old key counts up to the height of the change, so the fork must stay below that.
-    (0..9).for_each(|number| pay(&ctl, &format!("genuine-{number}")));
+    for number in 0..9 {
+        pay(&ctl, &format!("genuine-{number}"));
+    }
     ctl.text(&["backup", "genuine"]).unwrap();
     let key = restart_after(&mut cluster, "--new-key").await;
     ctl.text(&["member", "rekey", "n1", &key]).unwrap();

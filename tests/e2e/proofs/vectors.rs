@@ -51,7 +51,9 @@ fn the_worked_examples_of_the_format_are_vectors() -> Result<()> {
 
 /// Verifies an export line by line, optionally against a checkpoint.
 fn export(text: &str, checkpoint: Option<(&Checkpoint, &Keys)>) -> Result<()> {
-    let (mut verifier, mut log, mut seen) = (None::<Verifier>, LogTree::default(), false);
+    let mut verifier = None::<Verifier>;
+    let mut log = LogTree::default();
+    let mut seen = false;
     let mut blocks = Export::new(text.as_bytes());
     while let Some(block) = blocks.next_with(|block| verifier.as_ref()?.state().check(block).err()) {
         let block = block?;
@@ -194,7 +196,8 @@ fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
         ensure!(!bad.check(&keys).is_ok_and(|signers| bad.head != all.head || signers.len() != 2), "{bad}");
     }
     // With a witness in the keys file, its signature must verify too.
-    let (cosigned, keys) = (ledger.cosigned(9).to_string(), ledger.keys_with_witness()?);
+    let cosigned = ledger.cosigned(9).to_string();
+    let keys = ledger.keys_with_witness()?;
     count += check_flips("checkpoint", &cosigned, bits(&cosigned), &ledger, &keys)?;
     println!("{count} bits");
     Ok(())

@@ -30,7 +30,8 @@ async fn non_member_with_the_secret_learns_and_changes_nothing() {
     for number in [2, 4] {
         let own = Hello { roster: roster(9, &[number]), ..hello(number) };
         let (code, message) = refused(&relay, 77, own).await;
-        assert!(code == "not_a_member" && !message.contains("n1"), "{code}: {message}");
+        assert_eq!(code, "not_a_member", "{code}: {message}");
+        assert!(!message.contains("n1"), "{code}: {message}");
     }
     relay.line("does not include this node").await;
     exchange(&mut nodes, "undisturbed").await;
@@ -146,15 +147,19 @@ async fn dead_connection_is_replaced() {
 
 #[tokio::test]
 async fn the_configuration_can_restrict_members_and_cluster() {
-    let (members, cluster) = ("RAFTBANK_RELAYD_RELAY__MEMBERS", "RAFTBANK_RELAYD_RELAY__CLUSTER");
+    let members = "RAFTBANK_RELAYD_RELAY__MEMBERS";
+    let cluster = "RAFTBANK_RELAYD_RELAY__CLUSTER";
     let relay = Relay::start_with(&[(members, "n1,n2"), (cluster, &"C1".repeat(32))]);
     // Even as the first to connect.
     let (code, message) = refused(&relay, 1, Hello { cluster_id: [0xd2; 32], ..hello(1) }).await;
-    assert!(code == "other_cluster" && message.contains("relay.cluster") && message.contains("d2d2"), "{message}");
+    assert_eq!(code, "other_cluster", "{message}");
+    assert!(message.contains("relay.cluster"), "{message}");
+    assert!(message.contains("d2d2"), "{message}");
     let _admitted = [relay.node(1).await, relay.node(2).await];
     // The name comes from the member list, not from the node.
     let (code, message) = refused(&relay, 3, Hello { node: "n1".into(), ..hello(3) }).await;
-    assert!(code == "other_members" && message.contains("relay.members does not list \"n3\""), "{message}");
+    assert_eq!(code, "other_members", "{message}");
+    assert!(message.contains("relay.members does not list \"n3\""), "{message}");
 }
 
 #[tokio::test]

@@ -35,7 +35,9 @@ pub struct Relay {
 /// Writes a relay's configuration, with `log` as its `[log]` section.
 pub fn configure(dir: &Path, log: &str) -> PathBuf {
     let path = dir.join("relayd.toml");
-    let (socket, secret_file, data_dir) = (dir.join("relay.sock"), dir.join("relay.secret"), dir.join("relay"));
+    let socket = dir.join("relay.sock");
+    let secret_file = dir.join("relay.secret");
+    let data_dir = dir.join("relay");
     std::fs::write(&secret_file, secret().to_text()).unwrap();
     let text = format!(
         "[relay]\nlisten = \"127.0.0.1:0\"\nsecret = {secret_file:?}\ndata_dir = {data_dir:?}\nsocket = {socket:?}\n[log]\n{log}\n"
@@ -63,7 +65,8 @@ impl Relay {
     }
 
     fn start_in(dir: tempfile::TempDir, variables: &[(&str, &str)]) -> Self {
-        let (config, socket) = (dir.path().join("relayd.toml"), dir.path().join("relay.sock"));
+        let config = dir.path().join("relayd.toml");
+        let socket = dir.path().join("relay.sock");
         let mut process =
             Process::spawn(program(&config).envs(variables.iter().copied()).stderr(Stdio::piped())).unwrap();
         let stderr = BufReader::new(process.stderr.take().unwrap());

@@ -131,12 +131,14 @@ async fn invalid_commands_are_refused_and_change_nothing() {
         let RelayReply::Failed(ApiError { kind: FailKind::Usage, code, message }) = reply else {
             panic!("{wanted}: {reply:?}")
         };
-        assert!(code == wanted && message.contains(word), "{code}: {message}");
+        assert!(code == wanted, "{code}: {message}");
+        assert!(message.contains(word), "{code}: {message}");
         assert_eq!(operator.ask(RelayRequest::Partition(PartitionCommand::Show)).await, before);
     }
     // A node client that connects to the relay's socket.
     let error = NodeConnection::connect(&relay.socket, POLL_TIMEOUT).await.expect_err("no node");
-    let (code, message) = ("wrong_socket".to_owned(), "this is a relay socket; use a node's socket instead".to_owned());
+    let code = "wrong_socket".to_owned();
+    let message = "this is a relay socket; use a node's socket instead".to_owned();
     assert_eq!(error, ClientError::Refused { code, message });
 }
 

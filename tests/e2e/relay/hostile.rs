@@ -159,7 +159,8 @@ async fn a_flood_of_refused_connections_is_counted_and_not_logged_line_by_line()
     let lines = relay.rest();
     assert!(lines.len() < 20, "{} lines", lines.len());
     let counts: Vec<&String> = lines.iter().filter(|line| line.contains("more like this")).collect();
-    assert!(counts.len() == 2 && counts.iter().any(|line| line.contains("299 more")), "{lines:?}");
+    assert_eq!(counts.len(), 2, "{lines:?}");
+    assert!(counts.iter().any(|line| line.contains("299 more")), "{lines:?}");
 }
 
 #[tokio::test]

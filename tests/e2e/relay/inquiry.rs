@@ -43,7 +43,8 @@ async fn relay_repeats_a_report_without_a_quorum_and_after_the_reporter_has_left
 #[tokio::test]
 async fn relay_answers_only_the_holder_of_a_members_key() {
     let relay = Relay::start();
-    let (address, _nodes) = (relay.address.to_string(), [relay.node(2).await, relay.node(3).await]);
+    let address = relay.address.to_string();
+    let _nodes = [relay.node(2).await, relay.node(3).await];
     assert!(is_refused(&Inquiry { key: private(9), ..about(1) }.ask(&address).await, "not in the member list"));
     assert!(is_refused(&about(4).ask(&address).await, "not in the member list"));
     assert!(is_refused(&Inquiry { secret: Secret::new([9; 32]), ..about(1) }.ask(&address).await, "secret"));

@@ -17,9 +17,12 @@ fn a_configuration_can_be_checked() {
     let dir = tempfile::tempdir().unwrap();
     let path = configure(dir.path(), "");
     let (code, text) = run(program(&path).arg("--check-config"));
-    assert!(code == 0 && text.contains("127.0.0.1:0"), "{text}");
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains("127.0.0.1:0"), "{text}");
     let (code, text) = run(program(&path).env("RAFTBANK_RELAYD_RELAY__SECRET", "/a/b").arg("--check-config"));
-    assert!(code == 2 && text.contains("/a/b") && text.contains("--new-secret"), "{text}");
+    assert_eq!(code, 2, "{text}");
+    assert!(text.contains("/a/b"), "{text}");
+    assert!(text.contains("--new-secret"), "{text}");
     for (name, value, word) in [
         ("RAFTBANK_RELAYD_RELAY__LISEN", "127.0.0.1:1", "lisen"),
         ("RAFTBANK_RELAYD_LOG__LEVEL", "loud", "log.level"),
@@ -27,11 +30,14 @@ fn a_configuration_can_be_checked() {
     ] {
         for check in [true, false] {
             let (code, text) = run(program(&path).env(name, value).args(check.then_some("--check-config")));
-            assert!(code == 2 && text.contains(word) && text.contains("relayd.toml"), "{code}: {text}");
+            assert_eq!(code, 2, "{code}: {text}");
+            assert!(text.contains(word), "{code}: {text}");
+            assert!(text.contains("relayd.toml"), "{code}: {text}");
         }
     }
     let (code, text) = run(&mut program(&dir.path().join("none.toml")));
-    assert!(code == 2 && text.contains("none.toml"), "{text}");
+    assert_eq!(code, 2, "{text}");
+    assert!(text.contains("none.toml"), "{text}");
     assert!(!dir.path().join("relay.sock").exists());
 }
 
@@ -40,11 +46,13 @@ async fn a_second_relay_is_refused_and_a_dead_one_replaced() {
     let relay = Relay::start();
     assert_eq!(std::fs::metadata(&relay.socket).unwrap().permissions().mode() & 0o777, 0o660);
     let (code, text) = run(&mut program(&relay.config));
-    assert!(code == 2 && text.contains("in use by another process"), "{code}: {text}");
+    assert_eq!(code, 2, "{code}: {text}");
+    assert!(text.contains("in use by another process"), "{code}: {text}");
     let (code, text) = run(program(&relay.config)
         .env("RAFTBANK_RELAYD_RELAY__LISTEN", relay.address.to_string())
         .env("RAFTBANK_RELAYD_RELAY__SOCKET", relay.socket.with_extension("other")));
-    assert!(code == 1 && text.contains("relay.listen"), "{code}: {text}");
+    assert_eq!(code, 1, "{code}: {text}");
+    assert!(text.contains("relay.listen"), "{code}: {text}");
     relay.operator().await.status().await;
     // SIGKILL leaves the socket file behind, and the next relay replaces it.
     let relay = relay.restart();

@@ -115,7 +115,8 @@ async fn clients_never_switch_between_a_refounded_cluster_and_the_old_one() {
         healthy(&cluster, node).await;
     }
     let client = |cluster: &Cluster| NodeClient::of_any(cluster.sockets(), PATIENCE);
-    let (before, gateway) = (client(&cluster), Gateway::start(&cluster).await.unwrap());
+    let before = client(&cluster);
+    let gateway = Gateway::start(&cluster).await.unwrap();
     let old = before.status().await.unwrap().cluster_id;
     let ready = || gateway.ask("", "GET /readyz", &[], None).unwrap().status;
 
@@ -145,7 +146,8 @@ async fn clients_never_switch_between_a_refounded_cluster_and_the_old_one() {
     let metrics = gateway.ask("", "GET /metrics", &[], None).unwrap().text;
     assert!(metrics.contains("raftbank_node_other_cluster{node=\"n1\"} 1"), "{metrics}");
     let error = client(&cluster).status().await.unwrap_err();
-    assert!(error.code == OTHER_CLUSTER && error.message.contains("different clusters"), "{error}");
+    assert!(error.code == OTHER_CLUSTER, "{error}");
+    assert!(error.message.contains("different clusters"), "{error}");
     assert!(error.message.contains("stop nothing until you know which cluster is production"), "{error}");
     cluster.kill_node(0).unwrap();
     assert_eq!(after.within(Duration::from_secs(2)).status().await.unwrap_err().code, OTHER_CLUSTER);

@@ -33,7 +33,8 @@ async fn status_names_connected_members_and_active_faults() {
         assert!(text.contains(words), "{words:?} is not in {text:?}");
     };
     let ready = supervisor.receive();
-    assert!(ready.contains("READY=1") && ready.contains("STATUS=listening on 127.0.0.1:"), "{ready}");
+    assert!(ready.contains("READY=1"), "{ready}");
+    assert!(ready.contains("STATUS=listening on 127.0.0.1:"), "{ready}");
     assert!(ready.contains("no member has connected yet"), "{ready}");
     let node = relay.node(2).await;
     expect_next("; n2 connected, waiting for a quorum\n").await;

@@ -69,6 +69,7 @@ fn rotates(cluster: &Restored, newest: &str) -> Result<()> {
     let fresh = cluster.ctl("n1").json(&command)?;
     assert_ne!(fresh["backup"], newest);
     let pruned = fresh["pruned"].as_array().context("the pruned backups")?;
-    assert!(pruned.len() == 1 && !pruned.contains(&json!(newest)), "{fresh}");
+    assert_eq!(pruned.len(), 1, "{fresh}");
+    assert!(!pruned.contains(&json!(newest)), "{fresh}");
     Ok(())
 }

@@ -46,7 +46,9 @@ impl Restored {
     /// Starts the relay and all nodes, and waits until each has applied the recorded chain and knows a leader.
     pub fn start(&mut self) -> Result<()> {
         self.start_relay()?;
-        NODES.iter().try_for_each(|node| self.start_node(node))?;
+        for node in &NODES {
+            self.start_node(node)?;
+        }
         let height = self.recorded_height()?;
         for node in NODES {
             self.wait_for(&format!("{node} to reach height {height}"), |cluster| {
@@ -106,7 +108,8 @@ impl Restored {
         let mut stream = TcpStream::connect(self.gateway.context("the gateway is not running")?)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         // HTTP/1.0, so that no body is chunked.
-        let (secret, length) = (text(&secrets[token])?, body.len());
+        let secret = text(&secrets[token])?;
+        let length = body.len();
         let head = format!("{request} HTTP/1.0\r\nauthorization: Bearer {secret}\r\ncontent-length: {length}\r\n");
         stream.write_all(format!("{head}{headers}\r\n{body}").as_bytes())?;
         let mut reader = BufReader::new(stream);

@@ -38,7 +38,8 @@ fn compare(released: &Value, today: &Value, mode: Match, path: &str) -> Result<(
             lost.map_or(Ok(()), |lost| bail!("{path} no longer has {lost}"))
         }
         (Value::Array(released), Value::Array(today)) => {
-            let (was, is) = (released.len(), today.len());
+            let was = released.len();
+            let is = today.len();
             ensure!(mode == Match::Types || was == is, "{path} had {was} elements and has {is}");
             let mut pairs = released.iter().zip(today).enumerate();
             pairs.try_for_each(|(index, (old, new))| compare(old, new, mode, &format!("{path}/{index}")))

@@ -28,8 +28,16 @@ fn move_to_local_day(released: &mut Value) {
         released["date"] = json!("2099-12-31");
     }
     match released {
-        Value::Array(items) => items.iter_mut().for_each(move_to_local_day),
-        Value::Object(fields) => fields.values_mut().for_each(move_to_local_day),
+        Value::Array(items) => {
+            for item in items {
+                move_to_local_day(item);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                move_to_local_day(field);
+            }
+        }
         _ => {}
     }
 }
@@ -44,7 +52,9 @@ pub fn corrected_reply(release: &Path, command: &Value, released: NodeReply) -> 
     let NodeReply::Report(mut report) = released else { return None };
     if let ReportRows::Postings { rows, .. } = &mut report.rows {
         // As in `move_to_local_day`.
-        rows.iter_mut().filter(|row| row.change == 0).for_each(|row| row.request.day = 20_991_231);
+        for row in rows.iter_mut().filter(|row| row.change == 0) {
+            row.request.day = 20_991_231;
+        }
         return release.ends_with("0.6.0").then_some(NodeReply::Report(report));
     }
     let ReportRows::Statement(figures) = &mut report.rows else { return None };
@@ -55,7 +65,8 @@ pub fn corrected_reply(release: &Path, command: &Value, released: NodeReply) -> 
 
 /// In 0.4.0, a declined adjustment and a declined refund were missing from their accounts' histories.
 fn add_declined_steps(request: &Value, released: &mut Value) {
-    let (adjustment, refund) = (("raise-four-eyes", "four_eyes_hold"), ("refund-minibar-too-much", "exceeds_original"));
+    let adjustment = ("raise-four-eyes", "four_eyes_hold");
+    let refund = ("refund-minibar-too-much", "exceeds_original");
     let missing = match (request[0].as_str(), request[1].as_str()) {
         (Some("history"), Some("bob")) => vec![("hold-four-eyes", adjustment)],
         (Some("history"), Some("cash:ada")) => vec![("refund-minibar", refund)],

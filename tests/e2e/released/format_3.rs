@@ -33,7 +33,8 @@ fn usage_error(command: &mut Command) -> Result<String> {
 
 #[test]
 fn released_sample_configuration_names_each_missing_step() -> Result<()> {
-    let (dir, etc) = (tempfile::tempdir()?, release().join("etc"));
+    let dir = tempfile::tempdir()?;
+    let etc = release().join("etc");
     let node = |flag: &str| {
         let mut command = Command::new(program("raftbankd")?);
         command.current_dir(&dir).arg("--config").arg(etc.join("raftbankd.toml")).arg(flag);
@@ -44,7 +45,8 @@ fn released_sample_configuration_names_each_missing_step() -> Result<()> {
     assert!(usage_error(&mut node("--check-config")?)?.contains("raftbankd --new-key"));
     succeed(&mut node("--new-key")?)?;
     let printed = usage_error(&mut node("--init")?)?;
-    assert!(printed.contains("genesis.toml") && printed.contains("raftbankd --migrate"), "{printed}");
+    assert!(printed.contains("genesis.toml"), "{printed}");
+    assert!(printed.contains("raftbankd --migrate"), "{printed}");
 
     let mut relay = Command::new(program("raftbank-relayd")?);
     relay.current_dir(&dir).arg("--config").arg(etc.join("relayd.toml")).arg("--check-config");
@@ -154,9 +156,15 @@ fn each_object(value: &mut Value, change: &impl Fn(&mut Map<String, Value>)) {
     match value {
         Value::Object(object) => {
             change(object);
-            object.values_mut().for_each(|value| each_object(value, change));
+            for value in object.values_mut() {
+                each_object(value, change);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(|value| each_object(value, change)),
+        Value::Array(items) => {
+            for value in items.iter_mut() {
+                each_object(value, change);
+            }
+        }
         _ => {}
     }
 }

@@ -119,7 +119,9 @@ fn assert_carried_over(report: &Value, old: &Value, new: &Value) {
         let expected = match field.as_str() {
             "transfers" => {
                 let legs = value.as_array().unwrap().iter().zip(new[field].as_array().unwrap());
-                legs.for_each(|(old, new)| assert_carried_over(report, old, new));
+                for (old, new) in legs {
+                    assert_carried_over(report, old, new);
+                }
                 continue;
             }
             "key_base64" => continue,
@@ -146,7 +148,8 @@ fn member_that_has_run_is_not_migrated_again() {
     let mut command = Command::new(program("raftbankd").unwrap());
     let output = command.args(["--config", "n1.toml", "--migrate", "format3/n2"]).current_dir(&dir).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && said.contains("has already met n1"), "{output:?}");
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    assert!(said.contains("has already met n1"), "{output:?}");
     assert!(!dir.join("n1").exists());
 }
 
@@ -172,14 +175,18 @@ fn dev_cluster_keeps_its_history_and_continues() {
         let name = renamed(&report, "account", &old["account"]);
         assert_carried_over(&report, old, accounts.iter().find(|new| new["account"] == name).unwrap());
     }
-    let (old, new) = (lines(&read("export.jsonl")), lines(&ctl.text(&["export"]).unwrap()));
+    let old = lines(&read("export.jsonl"));
+    let new = lines(&ctl.text(&["export"]).unwrap());
     assert!(new.len() > old.len(), "the members joined in later blocks");
     for (old, new) in old.iter().zip(&new) {
         assert_eq!((&new["height"], &new["time_ms"]), (&old["height"], &old["time_ms"]));
         let skipped = if old["height"] == 0 { [1, 2] } else { [0, 0] };
-        let (old, new) = (old["requests"].as_array().unwrap(), new["requests"].as_array().unwrap());
+        let old = old["requests"].as_array().unwrap();
+        let new = new["requests"].as_array().unwrap();
         assert_eq!(old.len() - skipped[0], new.len() - skipped[1]);
-        old[skipped[0]..].iter().zip(&new[skipped[1]..]).for_each(|(old, new)| assert_carried_over(&report, old, new));
+        for (old, new) in old[skipped[0]..].iter().zip(&new[skipped[1]..]) {
+            assert_carried_over(&report, old, new);
+        }
     }
     let checkpoint = read("checkpoint.txt");
     let old_root = checkpoint.lines().nth(2).unwrap();
@@ -229,10 +236,8 @@ fn a_directory_and_its_export_give_the_same_chain() {
     let printed =
         site.daemon(&["--migrate", &fixture("export.jsonl"), "--checkpoint", &fixture("checkpoint.txt")]).stdout;
     let printed = String::from_utf8_lossy(&printed);
-    assert!(
-        printed.contains("last block   2101-") && printed.contains("only if nothing was written after"),
-        "{printed}"
-    );
+    assert!(printed.contains("last block   2101-"), "{printed}");
+    assert!(printed.contains("only if nothing was written after"), "{printed}");
 }
 
 #[test]
@@ -287,7 +292,8 @@ fn with_last_block(change: impl FnOnce(&mut Block)) -> String {
 
 #[test]
 fn inconsistent_export_is_refused() {
-    let (site, export) = (Site::new(), read("export.jsonl"));
+    let site = Site::new();
+    let export = read("export.jsonl");
     let without = |line: usize| export.replace(&format!("{}\n", export.lines().nth(line).unwrap()), "");
     let refused = Outcome::Refused(Refusal::InsufficientFunds);
     let used_id = raftbank_ledger::RequestId::parse("pay-1").unwrap();
@@ -319,12 +325,14 @@ fn inconsistent_export_is_refused() {
 #[test]
 fn old_proofs_verify_and_cannot_be_respelled() {
     let site = Site::new();
-    let (ctl, keys) = (site.ctl(), fixture("keys.txt"));
+    let ctl = site.ctl();
+    let keys = fixture("keys.txt");
     let names = fs::read_dir(fixture("")).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let proofs: Vec<_> = names.filter(|name| name.starts_with("receipt-") || name.starts_with("balance-")).collect();
     assert!(proofs.len() > 20);
     for name in &proofs {
-        let (file, request) = (fixture(name), fixture(&name.replace("receipt", "request").replace(".txt", ".json")));
+        let file = fixture(name);
+        let request = fixture(&name.replace("receipt", "request").replace(".txt", ".json"));
         let mut arguments = vec!["verify-receipt", &file, "--keys", &keys];
         if Path::new(&request).exists() {
             assert_eq!(ctl.fails(2, &arguments).unwrap(), "request_needed");

@@ -96,7 +96,9 @@ fn call_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
 /// The first events of the chain with their cursors, which clients store across upgrades.
 fn read_events(cluster: &Restored, count: usize) -> Result<Vec<Value>> {
     let (_, stream) = cluster.send("GET /v1/events?from=0", "admin", "", "")?;
-    let (mut lines, mut events, mut cursor) = (stream.lines(), Vec::new(), String::new());
+    let mut lines = stream.lines();
+    let mut events = Vec::new();
+    let mut cursor = String::new();
     // Heartbeats keep a stalled stream from timing out.
     let deadline = Instant::now() + PATIENCE;
     while events.len() < count {

@@ -33,7 +33,8 @@ const ELECTIONS_BYTES_MAX: u64 = 8_000;
 fn every_variant_decodes_and_encodes_as_released() -> Result<()> {
     each_release(|release| {
         for sample in json_lines(&release.join("messages.jsonl"))? {
-            let (bytes, value) = (bytes(&sample["hex"])?, &sample["value"]);
+            let bytes = bytes(&sample["hex"])?;
+            let value = &sample["value"];
             match text(&sample["type"])? {
                 "NodeRequest" => round_trip::<NodeRequest>(&bytes, value),
                 "NodeReply" => round_trip::<NodeReply>(&bytes, value),
@@ -143,13 +144,15 @@ fn replay(release: &Path, cluster: &Restored, conversation: &Value) -> Result<()
         if let (Ok(NodeReply::Storage(mut today)), Ok(NodeReply::Storage(then))) = (shown(&reply), shown(&released)) {
             // The size of the index depends on its layout, which may change. A rebuild also takes new snapshots.
             ensure!(today.snapshot_height.is_some() || then.snapshot_height.is_none(), "{today:?} has no snapshot");
-            (today.index_bytes, today.snapshot_height) = (then.index_bytes, then.snapshot_height);
+            today.index_bytes = then.index_bytes;
+            today.snapshot_height = then.snapshot_height;
             ensure!(today.log_bytes.abs_diff(then.log_bytes) <= ELECTIONS_BYTES_MAX, "{today:?} was {then:?}");
             today.log_bytes = then.log_bytes;
             // A node scrubs at startup once its last scrub is a day old, so these depend on the fixture's age.
             let finished_ms = |storage: &StorageReply| storage.last_scrub.as_ref().map(|scrub| scrub.finished_ms);
             ensure!(finished_ms(&today) >= finished_ms(&then), "{today:?} has lost the scrub of {then:?}");
-            (today.last_scrub, today.scrubbing_bytes) = (then.last_scrub, then.scrubbing_bytes);
+            today.last_scrub = then.last_scrub;
+            today.scrubbing_bytes = then.scrubbing_bytes;
             ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
             continue;
         }

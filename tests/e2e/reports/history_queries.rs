@@ -50,7 +50,8 @@ fn number(value: &Value) -> i128 {
 async fn history_queries_match_a_model() -> Result<()> {
     let mut rng = ChaCha8Rng::seed_from_u64(raftbank_tests::seed(1));
     let mut plan = Plan::new(3);
-    (plan.accounts, plan.balance) = (3, 50);
+    plan.accounts = 3;
+    plan.balance = 50;
     let (_cluster, ctl) = start(plan).await?;
     let mut model = Model::default();
     model.record(0, &[("a0", 50), ("a1", 50), ("a2", 50), ("world", -150)]);
@@ -58,9 +59,11 @@ async fn history_queries_match_a_model() -> Result<()> {
     let opened = ctl.json(&["open", "late"])?;
     model.record(at(&opened), &[("late", 0)]);
     let names = ["a0", "a1", "a2", "late"];
-    let (mut refused, mut requests) = (0, 0);
+    let mut refused = 0;
+    let mut requests = 0;
     for number in 0..25 {
-        let (from, to) = (names[rng.random_range(0..4)], names[rng.random_range(0..4)]);
+        let from = names[rng.random_range(0..4)];
+        let to = names[rng.random_range(0..4)];
         let amount = rng.random_range(1..60_i128);
         let id = format!("t{number}");
         let output = ctl.run(&["-o", "json", "transfer", from, to, &amount.to_string(), "--id", &id])?;
@@ -113,7 +116,8 @@ async fn history_queries_match_a_model() -> Result<()> {
         let newest = newest["postings"].as_array().context("postings")?;
         ensure!(newest.as_slice() == &postings[postings.len().saturating_sub(2)..]);
 
-        let (from, to) = (rng.random_range(1..=head), head);
+        let from = rng.random_range(1..=head);
+        let to = head;
         let statement = ctl.json(&["statement", name, "--from", &from.to_string(), "--to", &to.to_string()])?;
         let [opening, closing, money_in, money_out] =
             ["opening", "closing", "in", "out"].map(|key| number(&statement[key]));
@@ -151,7 +155,8 @@ async fn ledger_is_imported_from_its_export() -> Result<()> {
     let imported: Value = serde_json::from_slice(&imported.stdout)?;
     ensure!(imported["head"] == verified["head"] && imported["log_root"] == verified["log_root"], "{imported}");
 
-    let (new, old) = (cluster.data(0).display().to_string(), cluster.file("lost").display().to_string());
+    let new = cluster.data(0).display().to_string();
+    let old = cluster.file("lost").display().to_string();
     let offline = ctl.json(&["verify", "--data-dir", &new])?;
     ensure!(offline["ok"] == true && offline["head"] == verified["head"], "{offline}");
     let diff = ctl.json(&["diff", &new, &old])?;
@@ -173,7 +178,8 @@ async fn ledger_is_imported_from_its_export() -> Result<()> {
 async fn lagging_node_does_not_alarm_a_witness() -> Result<()> {
     let (mut cluster, _) = start(Plan::new(3)).await?;
     let leader = cluster.leader().await?;
-    let (behind, ctl) = ((leader + 1) % 3, cluster.ctl(leader));
+    let behind = (leader + 1) % 3;
+    let ctl = cluster.ctl(leader);
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "before"])?;
     ctl.save("keys", &["keys"])?;
     let others: Vec<usize> = (0..3).filter(|node| *node != behind).collect();

@@ -71,14 +71,14 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     let mut many = Many::default();
     for number in 0..1_200 {
         let open = Operation::Open { account: account(number), asset: Asset::NONE, overdraft: 0 };
-        let (freeze, unfreeze) =
-            (Operation::Freeze { account: account(number) }, Operation::Unfreeze { account: account(number) });
+        let freeze = Operation::Freeze { account: account(number) };
+        let unfreeze = Operation::Unfreeze { account: account(number) };
         for operation in [open, freeze].into_iter().chain((number % 3 == 0).then_some(unfreeze)) {
             assert!(many.push(&request(&format!("{}{number}", operation.verb()), operation).encode()));
         }
     }
     node.write_many(many).await.unwrap();
-    let frozen = BTreeSet::from_iter((0..1_200).filter(|number| number % 3 != 0).map(account));
+    let frozen: BTreeSet<_> = (0..1_200).filter(|number| number % 3 != 0).map(account).collect();
     let page = node.account_page(AccountQuery { limit: 2_000, ..AccountQuery::default() }).await.unwrap();
     assert_eq!(page.frozen, frozen);
     let patterns = [1, 3, 1_199].map(name).to_vec();
@@ -91,7 +91,8 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     assert_eq!(scanned, frozen);
 
     // Two annotations that each pass the check, and together exceed the limit.
-    let (a0, racing) = (Account::parse("a0").unwrap(), [annotation("one", 0..12, "v"), annotation("two", 12..24, "v")]);
+    let a0 = Account::parse("a0").unwrap();
+    let racing = [annotation("one", 0..12, "v"), annotation("two", 12..24, "v")];
     for request in &racing {
         node.check_annotation(request).await.unwrap();
     }
@@ -106,8 +107,10 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     assert_eq!(node.account_metadata(&a0).await.unwrap().iter().count(), 21);
 
     // A single post does not say how much was still held.
-    let (stay, money) = (RequestId::parse("stay").unwrap(), |units| Money::from(Amount::new(units).unwrap()));
-    let (to, memo) = (Account::parse("a1").unwrap(), String::new);
+    let stay = RequestId::parse("stay").unwrap();
+    let money = |units| Money::from(Amount::new(units).unwrap());
+    let to = Account::parse("a1").unwrap();
+    let memo = String::new;
     let hold =
         Operation::Pending { from: a0, to, amount: money(100), timeout_ms: 600_000, memo: memo(), four_eyes: false };
     let steps = vec![Step::PartialPost { hold: stay.clone(), amount: money(60), memo: memo() }];
@@ -118,7 +121,10 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     }
     let mut rows = node.hold_steps(&stay, None, 9).await.unwrap();
     rows.push(node.resolved(&node.look_up(&last.id).await.unwrap()).await.unwrap());
-    assert_eq!(Vec::from_iter(rows.iter().flat_map(|row| row.lines()).map(|line| line.amount)), [money(60), money(40)]);
+    assert_eq!(
+        rows.iter().flat_map(|row| row.lines()).map(|line| line.amount).collect::<Vec<_>>(),
+        [money(60), money(40)]
+    );
 }
 
 #[tokio::test]
@@ -126,7 +132,8 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
 async fn reports_of_an_isolated_node_are_marked_stale() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (alone, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let alone = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
     cluster.ctl(alone).text(&["checkpoint"]).unwrap();
     partition(&cluster, &[&[alone], &[leader, other]]).await.unwrap();
     cluster.ctl(leader).text(&["transfer", "a0", "a1", "7", "--date", "2020-11-30"]).unwrap();

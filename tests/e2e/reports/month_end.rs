@@ -145,8 +145,8 @@ impl Shop {
         }
         self.overdraft("kim", 50_00)?;
         for (number, account) in CUSTOMERS.into_iter().chain(["gone", "hank:usd"]).enumerate() {
-            let (id, world) =
-                (format!("first:{number}"), if account == "hank:usd" { "world:USD" } else { "world:EUR" });
+            let id = format!("first:{number}");
+            let world = if account == "hank:usd" { "world:USD" } else { "world:EUR" };
             self.model.pay(&id, BEFORE, world, account, 250_00).expect("cash");
             self.ctl.text(&["credit", account, "250", "--id", &id, "--date", BEFORE])?;
         }
@@ -160,7 +160,8 @@ impl Shop {
 
     /// A week's sales, wages and purchases as one payment file. Some customers lack the funds.
     fn batch(&mut self, week: usize, rows: usize) -> Result<()> {
-        let (mut file, mut outcomes) = ("id,date,from,to,amount,memo\n".to_owned(), Vec::new());
+        let mut file = "id,date,from,to,amount,memo\n".to_owned();
+        let mut outcomes = Vec::new();
         for row in 0..rows {
             let customer = *CUSTOMERS.choose(&mut self.rng).expect("some");
             let (from, to) = match self.rng.random_range(0..10) {
@@ -198,7 +199,8 @@ impl Shop {
         let mut sales = sales.iter().rev().filter(|sale| sale.cents > 3).take(2);
 
         // One full and one partial refund. Neither can exceed the payment.
-        let (whole, part) = (sales.next().context("a sale")?, sales.next().context("another sale")?);
+        let whole = sales.next().context("a sale")?;
+        let part = sales.next().context("another sale")?;
         self.refund(&id("whole"), day, whole, whole.cents)?;
         self.expect(Err("exceeds_original"), &["refund", &whole.id, "0.01"])?;
         self.refund(&id("part"), day, part, part.cents - 2)?;
@@ -268,11 +270,15 @@ impl Shop {
         let at = if day == TODAY { vec![] } else { vec!["--at", day] };
         same("accounts", &accounting::accounts(&self.ctl, &at)?)?;
         same("csv", &sums(&self.ctl.text(&["export", "--format", "csv"])?, day)?)?;
-        accounting::programs(&self.ctl, &[], next)?.iter().try_for_each(|(source, found)| same(source, found))?;
+        for (source, found) in &accounting::programs(&self.ctl, &[], next)? {
+            same(source, found)?;
+        }
         if day == LAST {
             // The journal of a single month starts with opening balances.
             let month = accounting::programs(&self.ctl, &["--from", FIRST, "--to", LAST], accounting::END)?;
-            month.iter().try_for_each(|(source, found)| same(source, found))?;
+            for (source, found) in &month {
+                same(source, found)?;
+            }
         }
         Ok(())
     }

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 async fn start() -> (Cluster, Gateway, Ctl) {
     let cluster = Cluster::start(Plan::new(1)).await.unwrap();
-    let (gateway, ctl) = (Gateway::start(&cluster).await.unwrap(), cluster.ctl(0));
+    let gateway = Gateway::start(&cluster).await.unwrap();
+    let ctl = cluster.ctl(0);
     (cluster, gateway, ctl)
 }
 
@@ -54,7 +55,8 @@ async fn reports_honour_or_refuse_the_time_zone() {
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8(refused.stderr).unwrap().contains("TZ=Europe/Berln is an unknown time zone"));
     let warned = in_zone(&ctl, "Europe/Berln", &["balance", "a0", "--at", &when::utc(time_ms)]);
-    assert!(warned.status.success() && String::from_utf8(warned.stderr).unwrap().contains("shown in UTC"));
+    assert!(warned.status.success());
+    assert!(String::from_utf8(warned.stderr).unwrap().contains("shown in UTC"));
 }
 
 #[tokio::test]
@@ -76,21 +78,24 @@ async fn memos_are_inert_in_every_format_and_exact_where_programs_read_them() {
     outputs.extend(["hledger", "beancount", "csv"].map(|format| ctl.text(&["export", "--format", format]).unwrap()));
     outputs.extend(["/request?id=0017", "/payments", "/account?name=a0"].map(page));
     for output in outputs {
-        assert!(output.contains("202e") && !output.replace('\n', "").contains(is_invisible), "{output}");
+        assert!(output.contains("202e"), "{output}");
+        assert!(!output.replace('\n', "").contains(is_invisible), "{output}");
     }
     assert_eq!(ctl.json(&["show", "0017"]).unwrap()["memo"], MEMO);
 
     let plain = ctl.text(&["-o", "csv", "statement", "a0"]).unwrap();
-    assert!(plain.starts_with("date,") && plain.contains(",0017,") && plain.contains(";'=1+1;x\","), "{plain}");
+    assert!(plain.starts_with("date,"), "{plain}");
+    assert!(plain.contains(",0017,"), "{plain}");
+    assert!(plain.contains(";'=1+1;x\","), "{plain}");
     for file in [ctl.text(&["-o", "csv", "--excel", "statement", "a0"]).unwrap(), page("/statement.csv?name=a0")] {
-        assert!(file.starts_with("\u{feff}date,") && file.contains(",'0017,") && file.contains(",-1,"), "{file}");
+        assert!(file.starts_with("\u{feff}date,"), "{file}");
+        assert!(file.contains(",'0017,"), "{file}");
+        assert!(file.contains(",-1,"), "{file}");
     }
 
     for export in [&["export"][..], &["-o", "jsonl", "blocks"]] {
         let chain = ctl.text(export).unwrap();
-        assert!(
-            chain.contains(MEMO) && chain.lines().all(|line| raftbank_proofs::parse_block(line).is_ok()),
-            "{chain}"
-        );
+        assert!(chain.contains(MEMO), "{chain}");
+        assert!(chain.lines().all(|line| raftbank_proofs::parse_block(line).is_ok()), "{chain}");
     }
 }

@@ -19,7 +19,7 @@ fn the_guide_prints_what_it_shows() {
     // Only a past year can be closed.
     let guide = include_str!("../../../docs/guide/closing.md").replace("2026", "2020").replace("2027", "2021");
     let code =
-        Vec::from_iter(guide.lines().filter_map(|line| line.strip_prefix("    "))).join("\n").replace("\\\n", "");
+        guide.lines().filter_map(|line| line.strip_prefix("    ")).collect::<Vec<_>>().join("\n").replace("\\\n", "");
     let mut steps = code.split("\n$ ").map(|step| step.split_once('\n').unwrap_or((step, "")));
     let options = steps.next().unwrap().0.strip_prefix("$ bankctl dev up ").unwrap();
     let dir = tempfile::tempdir().unwrap();

@@ -39,7 +39,8 @@ fn join_command(cluster: &Cluster, node: usize, file: &Path, copy: &Path) -> Com
 #[track_caller]
 fn assert_says(output: &Output, exit_code: i32, text: &str) {
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(exit_code) && said.contains(text), "{output:?}");
+    assert!(output.status.code() == Some(exit_code), "{output:?}");
+    assert!(said.contains(text), "{output:?}");
 }
 
 fn findings(ctl: &Ctl) -> String {
@@ -114,7 +115,8 @@ async fn member_copied_under_load_serves_like_its_donor(engine: Engine) {
     .await;
     assert_eq!(own, donors);
     wait_until_verified(&cluster, new);
-    assert!(!cluster.log(new).contains("rebuilt") && cluster.unexpected_exits().is_empty(), "{}", cluster.logs());
+    assert!(!cluster.log(new).contains("rebuilt"), "{}", cluster.logs());
+    assert!(cluster.unexpected_exits().is_empty(), "{}", cluster.logs());
 }
 
 // The load needs a thread of its own, or it would pause while the test waits for the copy.
@@ -176,7 +178,9 @@ async fn restore_from_a_copy_gives_what_the_backup_alone_gives() {
     let ctl = cluster.ctl(0);
     let backup = cluster.file("backup").display().to_string();
     ctl.json(&["backup", &backup]).unwrap();
-    (0..3).for_each(|_| drop(ctl.json(&["put", "later", &"x".repeat(4_000)]).unwrap()));
+    for _ in 0..3 {
+        drop(ctl.json(&["put", "later", &"x".repeat(4_000)]).unwrap());
+    }
     wait_until_compressed(&cluster.data(0));
     cluster.stop_node(0).await.unwrap();
     let copy = copy_files(&cluster, 0, "copy").display().to_string();
@@ -189,7 +193,8 @@ async fn restore_from_a_copy_gives_what_the_backup_alone_gives() {
     fs::remove_dir_all(cluster.data(0)).unwrap();
     let config = cluster.config(0).display().to_string();
     let restored = ctl.text(&["restore", &backup, "--config", &config, "--to", "20", "--from", &copy]).unwrap();
-    assert!(restored.contains("took the blocks up to") && restored.contains("but the copy continues"), "{restored}");
+    assert!(restored.contains("took the blocks up to"), "{restored}");
+    assert!(restored.contains("but the copy continues"), "{restored}");
     let diverged = copy_files(&cluster, 0, "diverged").display().to_string();
     let refused = ctl.run(&["restore", &backup, "--dry-run", "--from", &diverged]).unwrap();
     assert_says(&refused, 2, "its block 21 is not the backup's");
@@ -208,7 +213,7 @@ async fn killed_join_can_be_repeated_and_its_verification_repairs_a_wrong_range(
     let oldest = copy.join(OLDEST_RANGE);
     let newest = fs::read_dir(copy.join("ranges")).unwrap().map(|entry| entry.unwrap().path()).max().unwrap();
     let [own, other] = [&oldest, &newest].map(|range| fs::read_to_string(range.join("seal")).unwrap());
-    let lines = Vec::from_iter(own.split_inclusive('\n').take(2).chain(other.split_inclusive('\n').skip(2)));
+    let lines: Vec<_> = own.split_inclusive('\n').take(2).chain(other.split_inclusive('\n').skip(2)).collect();
     let seal = lines[..lines.len() - 1].concat();
     fs::remove_dir_all(&oldest).unwrap();
     Files::read(&newest).unwrap().write(&oldest).unwrap();

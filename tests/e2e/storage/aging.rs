@@ -75,13 +75,17 @@ async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     cluster.kill_all().unwrap();
     fs::remove_dir_all(cluster.data(follower).join("index")).unwrap();
     cluster.start_relay().await.unwrap();
-    (0..3).for_each(|node| cluster.start_node(node).unwrap());
+    for node in 0..3 {
+        cluster.start_node(node).unwrap();
+    }
     cluster.leader().await.unwrap();
     // A new member catches up from the index; sealed log ranges are never opened for that.
     let new = cluster.add_member(leader).await.unwrap();
     cluster.wait_until_voter(new).await.unwrap();
     let heightless = |mut reads: Vec<Value>| {
-        reads.iter_mut().for_each(|read| _ = read.as_object_mut().unwrap().remove("to"));
+        for read in &mut reads {
+            _ = read.as_object_mut().unwrap().remove("to");
+        }
         reads
     };
     for node in [leader, follower, new] {
@@ -112,7 +116,9 @@ fn known(dir: &Path, ids: &[RequestId]) -> Result<usize, StoreError> {
     // Before the scrub, because a lookup must be right even if the scrub has not run yet.
     assert_eq!(known, ids.len(), "ids were forgotten");
     reader.scrub(&mut |_| true)?;
-    reader.damage().into_iter().try_for_each(|damage| Err(StoreError::corrupt(damage.cause)))?;
+    if let Some(damage) = reader.damage().into_iter().next() {
+        return Err(StoreError::corrupt(damage.cause));
+    }
     Ok(known)
 }
 
@@ -128,14 +134,16 @@ async fn corrupt_sealed_range_is_found_and_corrupt_index_is_rebuilt() {
     let intact = Files::read(&cluster.data(0)).unwrap();
 
     let kind_of = |name: &str| name.replace(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase(), "");
-    let (work, mut kinds) = (scratch_dir().unwrap(), BTreeSet::new());
+    let work = scratch_dir().unwrap();
+    let mut kinds = BTreeSet::new();
     let is_new = |name: &&String| name.starts_with("ranges/") || name.starts_with("index/") || *name == "scrub";
     for (number, name) in intact.files.keys().filter(is_new).enumerate() {
         if !kinds.insert(kind_of(name)) && !long() {
             continue;
         }
         for damage in (0..3).filter(|damage| long() || *damage == 0 || *damage == 1 + number % 2) {
-            let (mut files, dir) = (intact.clone(), work.path().join("data"));
+            let mut files = intact.clone();
+            let dir = work.path().join("data");
             let bytes = files.files.get_mut(name).unwrap();
             let middle = bytes.len() / 2;
             match damage {
@@ -144,7 +152,8 @@ async fn corrupt_sealed_range_is_found_and_corrupt_index_is_rebuilt() {
                 _ => _ = files.files.remove(name),
             }
             files.write(&dir).unwrap();
-            let (result, what) = (known(&dir, &ids), format!("{name}, damage {damage}"));
+            let result = known(&dir, &ids);
+            let what = format!("{name}, damage {damage}");
             if name.starts_with("ranges/") {
                 assert_eq!(result.map_err(|error| error.exit_code()), Err(6), "{what}");
                 assert!(SledStore::open_copy(&dir).is_err(), "verify accepts {what}");
@@ -179,7 +188,8 @@ async fn the_scrub_stops_a_node_and_a_restart_repairs_the_index() {
     let plan = Plan::new(1).aging().storage(&[("SCRUB_INTERVAL_S", "1"), ("SCRUB_MIB_PER_S", "1000")]);
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
-    let (ctl, first) = (cluster.ctl(0), ["transfer", "a0", "a1", "5", "--id", "first"]);
+    let ctl = cluster.ctl(0);
+    let first = ["transfer", "a0", "a1", "5", "--id", "first"];
     ctl.json(&first).unwrap();
     pay(&ctl, "p", 400);
     wait_until_compressed(&cluster.data(0));

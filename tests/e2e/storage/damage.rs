@@ -36,8 +36,10 @@ async fn extended_every_corruption_is_detected_or_harmless() {
     // The test would prove little if most corruptions were harmless.
     let all: u64 = Verdict::ALL.map(|verdict| report.sum(verdict)).iter().sum();
     assert!(2 * report.sum(Verdict::Refused) > all, "{}", report.render());
-    assert!(report.sum(Verdict::NoEffect) > 0 && report.sum(Verdict::TailCut) > 0, "{}", report.render());
-    assert!(report.rejoined >= 2 && report.started >= 1, "{}", report.render());
+    assert!(report.sum(Verdict::NoEffect) > 0, "{}", report.render());
+    assert!(report.sum(Verdict::TailCut) > 0, "{}", report.render());
+    assert!(report.rejoined >= 2, "{}", report.render());
+    assert!(report.started >= 1, "{}", report.render());
     for file in ["mark", "meta", "sled/db", "sled/conf", "sled/snap.*"] {
         assert!(report.table.keys().any(|(_, hit)| hit == file), "nothing happened to {file}");
     }
@@ -46,8 +48,10 @@ async fn extended_every_corruption_is_detected_or_harmless() {
 /// Checks that the harness itself detects failures.
 fn self_tests(templates: &Templates, dir: &Path, seed: u64) {
     // A number determines its corruption, and other numbers give others.
-    let (one, again) = (damage(templates, seed, 7), damage(templates, seed, 7));
-    assert!(one.files == again.files && one.to_string() == again.to_string());
+    let one = damage(templates, seed, 7);
+    let again = damage(templates, seed, 7);
+    assert!(one.files == again.files);
+    assert!(one.to_string() == again.to_string());
     assert!((8..12).any(|other| damage(templates, seed, other).files != one.files));
 
     // A directory that opens with other content is a failure, unless all of it was restored from an old copy.
@@ -61,17 +65,20 @@ fn self_tests(templates: &Templates, dir: &Path, seed: u64) {
         files: templates.get("old/n1").files.clone(),
     };
     let (verdict, reason) = classify(templates, &older, work.path()).unwrap();
-    assert!(verdict == Verdict::Failure && reason.contains("WRONG ANSWER"), "{verdict:?} {reason}");
+    assert!(verdict == Verdict::Failure, "{verdict:?} {reason}");
+    assert!(reason.contains("WRONG ANSWER"), "{verdict:?} {reason}");
     older.kind = Corruption::OlderDirectory;
     assert_eq!(classify(templates, &older, work.path()).unwrap().0, Verdict::Older);
     // So is a refusal with the wrong exit code.
     older.files.files.clear();
     older.files.directories.clear();
     let (verdict, reason) = classify(templates, &older, work.path()).unwrap();
-    assert!(verdict == Verdict::Failure && reason.contains("exit code 2"), "{verdict:?} {reason}");
+    assert!(verdict == Verdict::Failure, "{verdict:?} {reason}");
+    assert!(reason.contains("exit code 2"), "{verdict:?} {reason}");
 
     // So is a worker that exits without a verdict.
     let (_work, pool_config) = pool::pool_config(Path::new("/bin/false"), dir, seed).unwrap();
     let classified = pool::classify_all(&pool_config, templates, &[7], u64::MAX, &|_| ()).unwrap();
-    assert!(classified[&7].0 == Verdict::Failure && classified[&7].1.contains("exit status: 1"), "{classified:?}");
+    assert!(classified[&7].0 == Verdict::Failure, "{classified:?}");
+    assert!(classified[&7].1.contains("exit status: 1"), "{classified:?}");
 }

@@ -80,7 +80,8 @@ fn documented_plot_matches_its_results() -> Result<()> {
     if !raftbank_tests::has_python("drawing the plot") {
         return Ok(());
     }
-    let (docs, dir) = (in_tests("../docs/plots"), tempfile::tempdir()?);
+    let docs = in_tests("../docs/plots");
+    let dir = tempfile::tempdir()?;
     std::fs::copy(docs.join("age.json"), dir.path().join("age.json")).context("docs/plots/age.json")?;
     age(|command| command.arg("--report").arg("--out").arg(dir.path()))?;
     let is_current = std::fs::read(dir.path().join("age.svg"))? == std::fs::read(docs.join("age.svg"))?;

@@ -25,8 +25,10 @@ async fn nothing_acknowledged_is_lost_in_power_cuts() {
     for &engine in engines {
         let Some(report) = cut(Options { engine, ..options(cuts, 20) }).await else { return };
         assert_eq!(report.lost, None, "{engine}");
-        let (each, enough) = (cuts / 2, 50 * u64::from(cuts));
-        assert!(report.acknowledged >= enough && (report.total, report.single) == (each, each), "{engine}: {report:?}");
+        let each = cuts / 2;
+        let enough = 50 * u64::from(cuts);
+        assert!(report.acknowledged >= enough, "{engine}: {report:?}");
+        assert!((report.total, report.single) == (each, each), "{engine}: {report:?}");
     }
 }
 

@@ -32,7 +32,8 @@ async fn verify_reports_the_damage_that_a_single_node_survives() {
     let ctl = cluster.ctl(0);
     damage(&cluster);
     let (exit_code, report) = ctl.object(&["verify"]).unwrap();
-    assert!(exit_code == 6 && report.to_string().contains("fails its checksum. It was repaired"), "{report}");
+    assert_eq!(exit_code, 6, "{report}");
+    assert!(report.to_string().contains("fails its checksum. It was repaired"), "{report}");
     assert_eq!(ctl.json(&["verify"]).unwrap()["blocks"], report["blocks"]);
     ctl.json(&["transfer", "a0", "a1", "1"]).unwrap();
     eventually("the finding", || status(&cluster).contains("storage.repaired"));
@@ -68,7 +69,8 @@ async fn repair_clears_only_a_flag_that_it_resolves() {
     cluster.stop_node(0).await.unwrap();
     let flag = cluster.data(0).join("corrupt");
     fs::write(&flag, "block 7 is not what this node computed.\n").unwrap();
-    assert!(repair(&cluster).status.code() == Some(6) && flag.exists());
+    assert_eq!(repair(&cluster).status.code(), Some(6));
+    assert!(flag.exists());
 
     // As 0.7.0 words it.
     fs::write(&flag, "corruption: a sealed log range is corrupt: db.lz4 fails its checksum; move it.\n").unwrap();
@@ -78,7 +80,8 @@ async fn repair_clears_only_a_flag_that_it_resolves() {
     let advice = cluster.ctl(0).run(&["status"]).unwrap();
     assert!(String::from_utf8_lossy(&advice.stderr).contains("n1.toml --repair && "), "{advice:?}");
     let output = repair(&cluster);
-    assert!(output.status.success() && !flag.exists(), "{output:?}");
+    assert!(output.status.success(), "{output:?}");
+    assert!(!flag.exists(), "{output:?}");
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     assert!(status(&cluster).contains("storage.repaired"));
@@ -89,7 +92,8 @@ async fn repair_clears_only_a_flag_that_it_resolves() {
     fs::remove_dir_all(cluster.data(0).join("index")).unwrap();
     cluster.start_node(0).unwrap();
     assert_eq!(cluster.exited(0).await.unwrap().code(), Some(6));
-    assert!(repair(&cluster).status.code() == Some(6) && flag.exists(), "both copies are bad");
+    assert_eq!(repair(&cluster).status.code(), Some(6), "both copies are bad");
+    assert!(flag.exists(), "both copies are bad");
 }
 
 #[tokio::test]
@@ -106,7 +110,8 @@ async fn scrub_continues_after_a_restart() {
     cluster.leader().await.unwrap();
     let bytes = || cluster.ctl(0).json(&["status"]).unwrap()["storage"]["last_scrub"]["bytes"].as_u64();
     eventually("the scrub to finish", || bytes() > Some(1_000_000_000));
-    assert!(!position.exists() && !status(&cluster).contains("storage."));
+    assert!(!position.exists());
+    assert!(!status(&cluster).contains("storage."));
 }
 
 #[tokio::test]

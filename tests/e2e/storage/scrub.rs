@@ -12,7 +12,8 @@ pub async fn node_with_sealed_ranges(settings: &[(&str, &str)]) -> Cluster {
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
     for number in 0..30 {
-        let (account, amount) = (Account::parse("a0").unwrap(), Amount::new(1).unwrap().into());
+        let account = Account::parse("a0").unwrap();
+        let amount = Amount::new(1).unwrap().into();
         let credit = Operation::Credit { account, amount, memo: "m".repeat(100) };
         let request = Request::new(RequestId::parse(&format!("c{number}")).unwrap(), credit).unwrap();
         cluster.node(0).write(&request).await.unwrap();
@@ -31,11 +32,13 @@ async fn the_last_scrub_is_in_status_doctor_and_metrics() {
         storage = ctl.json(&["status"]).unwrap()["storage"].take();
         [&storage["ranges"], &storage["segments"], &storage["last_scrub"]["bytes"]].map(number).iter().all(|n| *n > 0)
     });
-    assert!(number(&storage["log_bytes"]) > 0 && number(&storage["index_bytes"]) > 0, "{storage}");
+    assert!(number(&storage["log_bytes"]) > 0, "{storage}");
+    assert!(number(&storage["index_bytes"]) > 0, "{storage}");
     assert_eq!(storage["scrub_interval_ms"], 1_000);
     let finished_ms = number(&storage["last_scrub"]["finished_ms"]);
     let text = ctl.text(&["status"]).unwrap();
-    assert!(text.contains("\nstorage  log ") && text.contains("\nscrub    finished "), "{text}");
+    assert!(text.contains("\nstorage  log "), "{text}");
+    assert!(text.contains("\nscrub    finished "), "{text}");
 
     // Other checks depend on the machine, so the exit code does too.
     let (_, doctor) = ctl.object(&["doctor", "--config", cluster.config(0).to_str().unwrap()]).unwrap();
@@ -50,6 +53,7 @@ async fn the_last_scrub_is_in_status_doctor_and_metrics() {
         value.unwrap_or_else(|| panic!("{series}is not in\n{metrics}")).parse::<f64>().unwrap()
     };
     assert!(metric("scrub_timestamp_seconds") >= (finished_ms / 1_000) as f64, "{metrics}");
-    assert!(metric("log_ranges") >= number(&storage["ranges"]) as f64 && metric("index_bytes") > 0.0, "{metrics}");
+    assert!(metric("log_ranges") >= number(&storage["ranges"]) as f64, "{metrics}");
+    assert!(metric("index_bytes") > 0.0, "{metrics}");
     assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }

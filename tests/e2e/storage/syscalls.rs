@@ -72,7 +72,9 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
     }
     let mut all = Counts::default();
     let mut logged = MessagesByFrame::new();
-    (0..3).for_each(|node| collect_sent(&cluster.log(node), &mut logged));
+    for node in 0..3 {
+        collect_sent(&cluster.log(node), &mut logged);
+    }
     for entry in fs::read_dir(cluster.file("")).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|kind| kind == "strace" || kind == "first") {
@@ -85,7 +87,8 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
             all.syncs += counts.syncs;
         }
     }
-    assert!(all.votes >= 2 && all.vote_requests >= 2, "no votes were seen: {all:?}");
+    assert!(all.votes >= 2, "no votes were seen: {all:?}");
+    assert!(all.vote_requests >= 2, "no votes were seen: {all:?}");
     assert!(all.transfers >= 1, "no leadership was handed over: {all:?}");
     assert!(all.acknowledgements >= 20, "hardly any acknowledgements were seen: {all:?}");
 }
@@ -150,7 +153,8 @@ fn collect_sent(log: &str, logged: &mut MessagesByFrame) {
 /// Checks one node's trace. Panics if a vote or acknowledgement was sent before it was durable.
 fn check(trace: &str, logged: &MessagesByFrame) -> Counts {
     let mut durability = Durability::default();
-    let (mut inward, mut outward) = (Frames::default(), Frames::default());
+    let mut inward = Frames::default();
+    let mut outward = Frames::default();
     for call in calls(trace) {
         match call.effect {
             Effect::Wrote(file) => {
@@ -322,8 +326,8 @@ fn missing_or_early_fsync_is_detected() {
     let file = quote(b"/tmp/x/n1.data/sled/db");
     let sync = format!("7 fdatasync(5<{file}>) = 0");
     let write = format!("7 pwrite64(5<{file}>, \"\\x61\", 1, 0) = 1");
-    let (begun, ended) =
-        (format!("8 fdatasync(5<{file}> <unfinished ...>"), "8 <... fdatasync resumed>) = 0".to_owned());
+    let begun = format!("8 fdatasync(5<{file}> <unfinished ...>");
+    let ended = "8 <... fdatasync resumed>) = 0".to_owned();
     let durable = |lines: &[&String]| {
         let text: Vec<&str> = lines.iter().map(|line| line.as_str()).collect();
         let mut written = None;

@@ -15,7 +15,7 @@ async fn with_cards() -> Market {
             json!({ "op": "transfer", "from": "buyer", "to": card, "amount": "25" }),
         ]
     };
-    market.steps("issue", Value::from_iter(cards().flat_map(issue)));
+    market.steps("issue", cards().flat_map(issue).collect::<Value>());
     market
 }
 
@@ -57,7 +57,7 @@ async fn statement_does_not_blame_a_bystander() {
     let market = with_cards().await;
     market.write("accounts/card:3/freeze", "freeze", json!({}));
     let expire = |card| json!({ "op": "transfer", "from": card, "to": "fees", "amount": "25" });
-    market.steps("declined-expiry", Value::from_iter(cards().map(expire)));
+    market.steps("declined-expiry", cards().map(expire).collect::<Value>());
     market.get("/account?name=card:0").has(&["another step failed: the payer's account is frozen: card:3"]);
     market.get("/account?name=card:3").has(&["frozen: card:3"]).lacks(&["another step"]);
     let holder = market.token("holder", "--role read --account card:0");
@@ -73,9 +73,9 @@ async fn statement_does_not_blame_a_bystander() {
 async fn reservation_and_its_capture_are_one_payment_from_one_read() {
     let mut market = with_cards().await;
     let place = |card| json!({ "op": "hold", "id": format!("h-{card}"), "from": card, "to": "seller", "amount": "5", "expires_in_s": 600, "memo": "One call" });
-    let steps = Value::from_iter(cards().map(place));
+    let steps: Value = cards().map(place).collect();
     market.write("transactions", "reserve", json!({ "steps": steps, "metadata": { "call": "CALL-7" } }));
-    market.steps("settle", Value::from_iter(cards().map(|card| json!({ "op": "post", "hold": format!("h-{card}") }))));
+    market.steps("settle", cards().map(|card| json!({ "op": "post", "hold": format!("h-{card}") })).collect::<Value>());
     market.steps("back", json!([{ "op": "reverse", "request": "settle", "step": 1 }]));
 
     let tap = Tap::start(&market.cluster.socket(0)).unwrap();
@@ -90,7 +90,9 @@ async fn reservation_and_its_capture_are_one_payment_from_one_read() {
     page.has(&["Held reserve", "Captured settle", "Refund back", "UTC"]).lacks(&["Transaction"]);
     assert_eq!(page.text().matches("CALL-7").count(), 1);
     let heading = between(&page.html, "<h1", "</h1>");
-    assert!(heading.contains("20.00 EUR") && heading.contains("One call") && !heading.contains("settle"), "{heading}");
+    assert!(heading.contains("20.00 EUR"), "{heading}");
+    assert!(heading.contains("One call"), "{heading}");
+    assert!(!heading.contains("settle"), "{heading}");
 }
 
 #[tokio::test]
@@ -119,14 +121,16 @@ async fn month_end_has_the_turnover_with_its_chart_and_its_file() {
     page.has(&["2020-01: 5,000.00 EUR in", "2020-02: 40.00 EUR out", "seller EUR 0.00 40.00"]);
     let query = between(&page.html, "href=\"/turnover.csv", "\"").replace("&amp;", "&");
     let file = market.get(&format!("/turnover.csv{query}")).html;
-    assert_eq!(Vec::from_iter(file.lines().skip(1)), ["seller,EUR,0.00,40.00", "world:EUR,EUR,5000.00,0.00"]);
+    assert_eq!(file.lines().skip(1).collect::<Vec<_>>(), ["seller,EUR,0.00,40.00", "world:EUR,EUR,5000.00,0.00"]);
 }
 
 #[tokio::test]
 async fn mistyped_address_gets_a_page_and_a_program_gets_json() {
     let market = Market::start().await;
     let page = market.get("/customers");
-    assert!(page.status == 404 && page.html.contains("<nav") && page.head.contains("content-security-policy"));
+    assert_eq!(page.status, 404);
+    assert!(page.html.contains("<nav"));
+    assert!(page.head.contains("content-security-policy"));
     page.has(&["Page not found"]);
     assert!(!market.get_as("expired", "/customers").html.contains("<nav"));
     assert!(market.get("/v1/customers").html.contains("\"not_found\""));

@@ -47,7 +47,7 @@ fn an_isolated_leaders_record_stays_uncommitted_and_is_replaced() {
         let Some(leader) = browser.page().html.split_once("id=\"write-").map(|(_, rest)| rest[..2].to_owned()) else {
             return false;
         };
-        let others = Vec::from_iter(["n1", "n2", "n3"].into_iter().filter(|name| *name != leader)).join(",");
+        let others = ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader).collect::<Vec<_>>().join(",");
         isolated = leader;
         browser.press(&format!("what=write&one={isolated}&other={others}")) == 303
     });
@@ -99,9 +99,11 @@ async fn only_unrestricted_tokens_see_the_log_and_the_chain() {
 
     let id = market.cluster.ctl(0).json(&["status"]).unwrap()["cluster"].as_str().unwrap().to_owned();
     let ready = market.send("", &format!("GET /readyz?cluster={id}"), "");
-    assert!(ready.status == 200 && ready.html.contains(&id), "{ready:?}");
+    assert_eq!(ready.status, 200, "{ready:?}");
+    assert!(ready.html.contains(&id), "{ready:?}");
     for other in ["", &"0".repeat(64)] {
         let refused = market.send("", &format!("GET /readyz?cluster={other}"), "");
-        assert!(refused.status == 503 && !refused.html.contains(&id), "{refused:?}");
+        assert_eq!(refused.status, 503, "{refused:?}");
+        assert!(!refused.html.contains(&id), "{refused:?}");
     }
 }

@@ -27,10 +27,8 @@ async fn refunded_sale_has_one_amount_in_every_interface() {
         assert_eq!(body["returned_amount"], "1320.00", "a released field keeps its meaning");
     }
     let shown = ctl.text(&["show", "capture-17"]).unwrap();
-    assert!(
-        shown.contains("Refunded 1200.00 EUR to buyer and 120.00 EUR to seller.") && !shown.contains("1300.00"),
-        "{shown}"
-    );
+    assert!(shown.contains("Refunded 1200.00 EUR to buyer and 120.00 EUR to seller."), "{shown}");
+    assert!(!shown.contains("1300.00"), "{shown}");
     market.get("/request?id=capture-17").has(&["Refunded 1,200.00 EUR to buyer and"]).lacks(&["1,320.00"]);
 
     let token = market.token("fees", "--role read --account fees");

@@ -69,7 +69,8 @@ impl Market {
 
     fn hold(&self, id: &str, amount: &str, four_eyes: bool) {
         let mut hold = json!({ "from": "buyer", "to": "seller", "amount": amount, "expires_in_s": 3_600 });
-        (hold["memo"], hold["four_eyes"]) = (json!(format!("Walnut desk {id}")), json!(four_eyes));
+        hold["memo"] = json!(format!("Walnut desk {id}"));
+        hold["four_eyes"] = json!(four_eyes);
         self.write("holds", id, hold);
     }
 
@@ -79,7 +80,7 @@ impl Market {
     }
 
     fn token(&self, name: &str, rights: &str) -> String {
-        self.gateway.token(&Vec::from_iter(["add", name].into_iter().chain(rights.split(' ')))).unwrap()
+        self.gateway.token(&["add", name].into_iter().chain(rights.split(' ')).collect::<Vec<_>>()).unwrap()
     }
 
     fn send(&self, token: &str, what: &str, form: &str) -> Page {
@@ -102,7 +103,7 @@ impl Market {
         let inputs = form.split("<input type=\"hidden\"").skip(1);
         let fields =
             inputs.map(|input| format!("{}={}&", between(input, "name=\"", "\""), between(input, "value=\"", "\"")));
-        let page = self.send(token, &format!("POST {action}"), &(String::from_iter(fields) + more));
+        let page = self.send(token, &format!("POST {action}"), &(fields.collect::<String>() + more));
         if page.status == 303 { self.get_as(token, &page.location) } else { page }
     }
 
@@ -127,7 +128,7 @@ impl Page {
     fn text(&self) -> String {
         let parts = between(&self.html, "<main>", "</main>").split('<');
         let words = parts.flat_map(|part| part.split_once('>').map_or(part, |(_, text)| text).split_whitespace());
-        Vec::from_iter(words).join(" ")
+        words.collect::<Vec<_>>().join(" ")
     }
 
     #[track_caller]
@@ -241,11 +242,11 @@ async fn search_finds_anything_in_any_case_and_pages_without_gaps() {
         market.get(&format!("/search?q={q}")).has(&[found, "back to the start of the ledger"]);
     }
     let row = |at| json!({ "id": format!("t{at}"), "from": "buyer", "to": "fees", "amount": "1", "memo": format!("Tip {at}.") });
-    market.write("transfers/batch", "batch", json!({ "transfers": Vec::from_iter((0..60).map(row)) }));
+    market.write("transfers/batch", "batch", json!({ "transfers": (0..60).map(row).collect::<Vec<_>>() }));
     for (first, next, pages) in [("/search?q=tip", "Search further back", 3), ("/account?name=fees", "Older", 2)] {
-        let all =
-            Vec::from_iter(std::iter::successors(Some(market.get(first)), |page| Some(market.get(&page.link(next)?))));
-        let text = String::from_iter(all.iter().map(Page::text));
+        let all: Vec<_> =
+            std::iter::successors(Some(market.get(first)), |page| Some(market.get(&page.link(next)?))).collect();
+        let text: String = all.iter().map(Page::text).collect();
         assert_eq!(all.len(), pages, "{first}");
         assert!((0..60).all(|at| text.matches(&format!("Tip {at}.")).count() == 1), "{text}");
     }
@@ -271,7 +272,7 @@ async fn an_account_shows_declined_and_future_payments_and_can_be_frozen() {
 
     // A download has the ledger's zone, which is UTC here, and bankctl has the machine's.
     let line = "-o csv --excel statement seller --from 2020-01-01";
-    let mut command = market.cluster.ctl(0).command(&Vec::from_iter(line.split(' '))).unwrap();
+    let mut command = market.cluster.ctl(0).command(&line.split(' ').collect::<Vec<_>>()).unwrap();
     let output = command.env("TZ", "UTC").output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let cli = String::from_utf8(output.stdout).unwrap();
@@ -315,13 +316,12 @@ async fn a_month_is_reported_closed_and_reopened() {
     shops.has(&["shop:a:* 2 accounts 9.00 9.00", "shop:b 1.00 1.00 Total EUR 3 accounts 10.00"]).lacks(&["buyer"]);
     assert!(market.get("/trial-balance.csv?at=2020-01-31").html.contains("buyer,5000.00,EUR"));
     let journal = market.get("/export?format=hledger&from=2020-01-01&to=2020-01-31").html;
-    assert!(journal.contains("top-up") && !journal.contains("capture-17"), "{journal}");
+    assert!(journal.contains("top-up"), "{journal}");
+    assert!(!journal.contains("capture-17"), "{journal}");
 
     let csv = market.get("/export?format=csv&from=2020-01-01&to=2020-01-31");
-    assert!(
-        csv.head.contains("journal-2020-01-01-to-2020-01-31.csv") && csv.html.starts_with("\u{feff}date,"),
-        "{csv:?}"
-    );
+    assert!(csv.head.contains("journal-2020-01-01-to-2020-01-31.csv"), "{csv:?}");
+    assert!(csv.html.starts_with("\u{feff}date,"), "{csv:?}");
 
     let late = "/pay/review?id=late&from=buyer&to=seller&amount=1,000.00&date=2020-01-20";
     let review = market.get(late);

@@ -10,7 +10,7 @@ use super::{Market, Page, between};
 impl Page {
     /// The ids of the rows of its tables of payments.
     fn ids(&self) -> Vec<&str> {
-        Vec::from_iter(self.html.split("<td class=\"memo\">").skip(1).map(|cell| between(cell, "?id=", "\"")))
+        self.html.split("<td class=\"memo\">").skip(1).map(|cell| between(cell, "?id=", "\"")).collect()
     }
 }
 
@@ -23,7 +23,7 @@ impl Market {
     fn check_filters(&self, token: &str) {
         let file = self.get_as(token, "/payments.csv?type=all").html;
         let mut expected = BTreeMap::<String, Vec<&str>>::new();
-        for row in file.lines().skip(1).map(|row| Vec::from_iter(row.split(','))) {
+        for row in file.lines().skip(1).map(|row| row.split(',').collect::<Vec<_>>()) {
             let kind = row[3].replace("partial_", "").replace("sweep", "draw").replace("hold_adjustment", "adjust");
             expected.entry(format!("type=all&state={}", row[4])).or_default().push(row[2]);
             if ["transfer", "deposit", "withdrawal", "draw", "hold", "capture", "adjust", "void", "refund"]
@@ -43,7 +43,7 @@ impl Market {
         let page = self.get_as(token, &format!("/payments?{query}"));
         let file = self.get_as(token, &page.link("Download CSV").unwrap()).html;
         let ids = file.lines().skip(1).map(|row| row.split(',').nth(2).unwrap());
-        assert_eq!(page.ids(), Vec::from_iter(ids), "{query}");
+        assert_eq!(page.ids(), ids.collect::<Vec<_>>(), "{query}");
         page.ids().join(" ")
     }
 }
@@ -118,7 +118,8 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
     assert_eq!(["--amount=15.07", "15.07 EUR", "--amount=10.07"].map(find), [2; 3], "a draw by its price, or a share");
 
     let file = market.get("/payments.csv?account=promo&from=2020-01-01");
-    assert!(file.head.contains("payments-from-2020-01-01.csv") && file.html.starts_with("\u{feff}date,"), "{file:?}");
+    assert!(file.head.contains("payments-from-2020-01-01.csv"), "{file:?}");
+    assert!(file.html.starts_with("\u{feff}date,"), "{file:?}");
     for row in [",tent,draw,completed,5.00,EUR,,promo,seller,Trekking tent,owner,", ",'=1+1,"] {
         assert!(file.html.contains(row), "{}", file.html);
     }
@@ -162,13 +163,13 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
 
     // More than the gateway reads the states of for one page.
     let row = |at| json!({ "id": format!("t{at}"), "from": "buyer", "to": "fees", "amount": if at < 60 { "0.02" } else { "0.01" } });
-    market.write("transfers/batch", "batch", json!({ "transfers": Vec::from_iter((0..5_700).map(row)) }));
+    market.write("transfers/batch", "batch", json!({ "transfers": (0..5_700).map(row).collect::<Vec<_>>() }));
     assert_eq!(market.get("/payments?state=partly_refunded").lacks(&["stopped early"]).ids(), ["tent", "capture-17"]);
     assert_eq!(market.get("/payments?type=forced").ids(), ["charge"], "the node skips the others");
     let first = market.get("/payments?min=0.02&max=0.02");
     let second = market.get(&first.link("Older").unwrap());
     let file = market.get(&second.link("Download CSV").unwrap()).html;
-    let ids = Vec::from_iter(file.lines().skip(1).map(|row| row.split(',').nth(2).unwrap()));
+    let ids: Vec<_> = file.lines().skip(1).map(|row| row.split(',').nth(2).unwrap()).collect();
     assert_eq!((ids.len(), second.link("Older")), (60, None));
     assert_eq!([first.ids(), second.ids()].concat(), ids);
     assert_eq!(market.get("/payments.csv?account=fees&max=1").html.lines().count(), 5_701);
@@ -227,7 +228,7 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
         json!([{ "op": "post", "hold": "stay", "amount": "1" }, pay("promo", "fees", "999")]),
     );
     let own = market.gateway.ask(&customer, "GET /v1/requests/declined-mix", &[], None).unwrap().json;
-    assert_eq!(Vec::from_iter(own["steps"].as_array().unwrap().iter().map(|step| &step["amount"])), ["1.00"]);
+    assert_eq!(own["steps"].as_array().unwrap().iter().map(|step| &step["amount"]).collect::<Vec<_>>(), ["1.00"]);
     market
         .get_as(&customer, "/request?id=declined-mix")
         .has(&["not about your accounts"])
@@ -248,11 +249,13 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
     for (id, shares) in [("night", "r1 30.00 r2 30.00"), ("bar", "r2 2.00 r4 13.00"), ("spa", "r3 1.00 r4 7.00")] {
         let shown = market.gateway.ask(&market.admin, &format!("GET /v1/requests/{id}"), &[], None).unwrap().json;
         let words = shown["reversals"].as_array().unwrap().iter().flat_map(|one| [&one["id"], &one["amount"]]);
-        assert_eq!(Vec::from_iter(words.map(|word| word.as_str().unwrap())).join(" "), shares);
+        assert_eq!(words.map(|word| word.as_str().unwrap()).collect::<Vec<_>>().join(" "), shares);
     }
     market.hold("open", "3", false);
     let tomorrow = Day::of(raftbank_os::time::now_ms() + 86_400_000).to_string();
     market.write("debits", "rent", json!({ "account": "buyer", "amount": "1", "date": tomorrow }));
     let several = market.token("several", "--role spend --account fe* --account promo");
-    [&market.admin, &buyer, &several].into_iter().for_each(|token| market.check_filters(token));
+    for token in [&market.admin, &buyer, &several] {
+        market.check_filters(token);
+    }
 }

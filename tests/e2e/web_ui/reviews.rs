@@ -14,7 +14,8 @@ async fn a_change_since_the_review_leads_to_another_review() {
 
 fn approval(market: &Market) {
     let mut payout = json!({ "from": "buyer", "to": "seller", "amount": "500", "expires_in_s": 3_600, "memo": "Desk" });
-    (payout["four_eyes"], payout["metadata"]) = (json!(true), json!({ "invoice": "INV-9" }));
+    payout["four_eyes"] = json!(true);
+    payout["metadata"] = json!({ "invoice": "INV-9" });
     market.write("holds", "payout", payout);
     let approver = market.token("second", "--role approve");
     let review = market.get_as(&approver, "/holds/review?hold=payout");
@@ -69,7 +70,8 @@ fn refund_of_a_linked_transfer(market: &Market) {
         market.write("transfers/linked", id, json!({ "transfers": [leg("seller", "30"), leg("fees", "3")] }));
     }
     let review = |id: &str| market.get(&format!("/refund/review?id={id}-back&payment={id}&scope=all"));
-    let (whole, stale) = (review("cart"), review("basket"));
+    let whole = review("cart");
+    let stale = review("basket");
     for _ in 0..2 {
         market.confirm(&market.admin, &whole, "/back", "").has(&["Refund cart-back", "30.00 EUR", "3.00 EUR"]);
     }

@@ -19,9 +19,11 @@ async fn order_is_found_by_its_total_and_its_refund_names_the_customer() {
         ("--amount=109.75", "amount=109.75"),
     ] {
         let found = ctl.text(&["find", typed]).unwrap();
-        assert!(found.contains("order-3002") && !found.contains("13002"), "{typed}: {found}");
+        assert!(found.contains("order-3002"), "{typed}: {found}");
+        assert!(!found.contains("13002"), "{typed}: {found}");
         let hits = http(&format!("/v1/search?{query}"))["requests"].take();
-        assert!(hits[0]["id"] == "order-3002" && hits[1].is_null(), "{query}: {hits}");
+        assert_eq!(hits[0]["id"], "order-3002", "{query}: {hits}");
+        assert!(hits[1].is_null(), "{query}: {hits}");
         market.get(&format!("/payments?{}", query.replace("amount", "q"))).has(&["109.75", "1 payment."]);
     }
     assert!(!ctl.text(&["find", "$109.75"]).unwrap().contains("order-3002"), "the order is in euros");
@@ -31,7 +33,8 @@ async fn order_is_found_by_its_total_and_its_refund_names_the_customer() {
     market.steps("declined-1", json!([pay("buyer", "seller", "99999")]));
     for (id, pointer) in [("Stay", "Stay is a hold"), ("declined-1", "declined-1 was declined")] {
         let output = ctl.run(&["find", id]).unwrap();
-        assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains(pointer), "{output:?}");
+        assert!(output.status.success(), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(pointer), "{output:?}");
     }
 
     market.steps("by-card", json!([pay("world:EUR", "buyer", "60"), pay("buyer", "seller", "60")]));
@@ -77,7 +80,8 @@ async fn reports_keep_their_period_and_their_account_types() {
     }
 
     let output = ctl.run(&["export", "--format=csv", "--to=2026"]).unwrap();
-    assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains("2026-12-31"), "{output:?}");
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("2026-12-31"), "{output:?}");
     for path in ["/v1/accounts/buyer/statement?to=", "/v1/search?to="] {
         let mut report = http(&format!("{path}2026")).json;
         let warnings = report.as_object_mut().unwrap().remove("warnings").unwrap();

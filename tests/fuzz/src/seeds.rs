@@ -55,7 +55,8 @@ fn repository(path: &str) -> PathBuf {
 
 /// A manifest of empty files, without its checksum line.
 fn manifest() -> String {
-    let (zero, empty) = (Hash::ZERO, Hash::of(&[]));
+    let zero = Hash::ZERO;
+    let empty = Hash::of(&[]);
     let files = ["keys.txt", "checkpoint.txt", "000000000000-000000000001.blocks.gz"]
         .map(|name| format!("[[files]]\nname = \"{name}\"\nbytes = 0\nsha256 = \"{empty}\"\n"));
     format!(

@@ -107,13 +107,17 @@ impl Cluster {
     }
 
     fn relay_config(&self, relay: usize) -> String {
-        let (secret, data) = (self.file("relay.secret"), self.file(&relay_name(relay)));
-        let (socket, listen) = (self.relay_file(relay, "sock"), self.relays[relay].listen);
+        let secret = self.file("relay.secret");
+        let data = self.file(&relay_name(relay));
+        let socket = self.relay_file(relay, "sock");
+        let listen = self.relays[relay].listen;
         format!("[relay]\nlisten = \"{listen}\"\nsecret = {secret:?}\ndata_dir = {data:?}\nsocket = {socket:?}\n")
     }
 
     fn node_config(&self, node: usize) -> String {
-        let (data, genesis, key) = (self.data(node), self.file("genesis.toml"), self.key(node));
+        let data = self.data(node);
+        let genesis = self.file("genesis.toml");
+        let key = self.key(node);
         let relays: Vec<String> = self.relays.iter().map(|relay| relay.listen.to_string()).collect();
         let mut text = format!(
             "[node]\nid = \"{}\"\ndata_dir = {data:?}\ngenesis = {genesis:?}\nkey = {key:?}\nsocket = {:?}\n\n\

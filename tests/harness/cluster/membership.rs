@@ -47,7 +47,8 @@ impl Cluster {
 
     /// Adds a node through node `via`, and returns its join file.
     pub async fn invite(&self, node: usize, via: usize) -> Result<PathBuf> {
-        let (name, key) = (members::name(node as u64 + 1), members::public(node as u64 + 1));
+        let name = members::name(node as u64 + 1);
+        let key = members::public(node as u64 + 1);
         let change = Operation::Member(MemberChange::Add { name: name.clone(), key, votes: true });
         let request = Request::new(RequestId::parse(&format!("add-{name}"))?, change)?;
         let client = self.node(via);

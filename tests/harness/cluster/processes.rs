@@ -105,7 +105,9 @@ impl Cluster {
         for process in self.nodes.iter_mut().chain(self.relays.iter_mut().map(|relay| &mut relay.process)).flatten() {
             process.kill().context("kill -9")?;
         }
-        (0..self.size()).try_for_each(|node| self.kill_node(node))?;
+        for node in 0..self.size() {
+            self.kill_node(node)?;
+        }
         (0..self.relays.len()).try_for_each(|relay| self.kill_relay_at(relay))
     }
 

@@ -83,7 +83,7 @@ impl Cluster {
         ensure!(
             begun.elapsed() < PATIENCE && exits.is_empty(),
             "{problem}: {:?} {exits:?}\n{}",
-            Vec::from_iter(statuses.iter().map(summary)),
+            statuses.iter().map(summary).collect::<Vec<_>>(),
             self.logs()
         );
         Ok(())

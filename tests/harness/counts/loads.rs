@@ -69,7 +69,9 @@ pub fn measure(load: Load, meter: Meter) -> Result<(Counts, f64)> {
         world.until_answered(answered + transfers)?;
         world.rest(REST_US)?;
     }
-    let (spent, height, bytes) = (world.spent(), world.height()?, written()?);
+    let spent = world.spent();
+    let height = world.height()?;
+    let bytes = written()?;
 
     let answered = world.answered;
     // Start with a block of one, so that the first full block queues behind it as all later ones do.
@@ -94,16 +96,21 @@ pub fn measure(load: Load, meter: Meter) -> Result<(Counts, f64)> {
         counts.set(format!("{}/{what}", load.name), number as f64 / nodes as f64 / transfers as f64);
     };
     let after = world.spent();
-    let (mut follower, followers) = (super::Tally::default(), after.len() - 1);
+    let mut follower = super::Tally::default();
+    let followers = after.len() - 1;
     for (at, (after, before)) in after.into_iter().zip(spent).enumerate() {
         if at == leader.0 {
             let used = (after - before).0;
-            KINDS.iter().zip(used).for_each(|(kind, number)| note(format!("leader/{kind}"), number, 1));
+            for (kind, number) in KINDS.iter().zip(used) {
+                note(format!("leader/{kind}"), number, 1);
+            }
         } else {
             follower = follower + (after - before);
         }
     }
-    KINDS.iter().zip(follower.0).for_each(|(kind, number)| note(format!("follower/{kind}"), number, followers));
+    for (kind, number) in KINDS.iter().zip(follower.0) {
+        note(format!("follower/{kind}"), number, followers);
+    }
     note("node/bytes written".to_owned(), bytes, followers + 1);
     note("chain/blocks".to_owned(), blocks, 1);
     Ok((counts, transfers as f64 / blocks as f64))

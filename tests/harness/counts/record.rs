@@ -130,7 +130,8 @@ pub fn tolerance(name: &str) -> f64 {
 pub fn compare(recorded: &Counts, now: &Counts, skipped: impl Fn(&str) -> bool) -> Vec<Row> {
     let names: BTreeSet<&String> = recorded.counts.keys().chain(now.counts.keys()).collect();
     let row = |name: &String| {
-        let (before, after) = (recorded.counts.get(name).copied(), now.counts.get(name).copied());
+        let before = recorded.counts.get(name).copied();
+        let after = now.counts.get(name).copied();
         let verdict = match (before, after) {
             (Some(before), Some(after)) => verdict_of(before, after, tolerance(name)),
             (Some(_), None) if skipped(name) => Verdict::Skipped,
@@ -168,7 +169,8 @@ pub fn table(rows: &[Row]) -> String {
             (Some(before), Some(now)) if before > 0.0 => format!("{:+.2} %", (now / before - 1.0) * 100.0),
             _ => "–".to_owned(),
         };
-        let (recorded, now) = (number(row.recorded), number(row.now));
+        let recorded = number(row.recorded);
+        let now = number(row.now);
         let _ = writeln!(text, "{:<44} {recorded:>14} {now:>14} {change:>9}  {}", row.name, row.verdict.text());
     }
     text

@@ -86,7 +86,8 @@ impl World {
     /// Connects all nodes to each other.
     fn connect(&mut self) -> Result<()> {
         for at in 0..self.members.len() {
-            let (relay, now) = (RelayConnection { connected: true, ..RelayConnection::default() }, self.now());
+            let relay = RelayConnection { connected: true, ..RelayConnection::default() };
+            let now = self.now();
             self.members[at].host.driver.link(LinkChange::Relays(vec![relay]), now);
             let others = self.members.iter().map(|member| member.id).filter(|id| id.position() != at);
             for other in others.collect::<Vec<_>>() {
@@ -177,7 +178,8 @@ impl World {
 
     /// Adds the cost of `work` to a node's counts.
     fn metered<T>(&mut self, at: usize, part: Part, work: impl FnOnce(&mut Member) -> T) -> T {
-        let (meter, member) = (self.meter, &mut self.members[at]);
+        let meter = self.meter;
+        let member = &mut self.members[at];
         let before = meter.now(part);
         let done = work(member);
         let added = meter.now(part) - before;
@@ -245,8 +247,10 @@ fn committed(reply: NodeReply) -> Result<usize> {
 
 /// Starts a member with a new data directory.
 fn member(dir: &Path, spec: &ClusterSpec, at: usize, now: Now) -> Result<Member> {
-    let (id, incarnation) = (NodeId::at(at), 100 + at as u64);
-    let (name, cluster_id) = (members::name(id.0.into()), spec.genesis.hash());
+    let id = NodeId::at(at);
+    let incarnation = 100 + at as u64;
+    let name = members::name(id.0.into());
+    let cluster_id = spec.genesis.hash();
     let data = dir.join(name.as_str());
     SledStore::create(&data, &Meta { cluster_id, node: name.clone(), number: id.0, incarnation }, &spec.genesis)?;
     let opened = SledStore::open(&data, &Expected { cluster_id, node: name.clone() })?;

@@ -61,7 +61,8 @@ pub fn all(templates: &Templates, every: usize, progress: &(dyn Fn(&str) + Sync)
     }
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     let share = chosen.len().div_ceil(jobs).max(1);
-    let (total, done) = (chosen.len(), AtomicUsize::new(0));
+    let total = chosen.len();
+    let done = AtomicUsize::new(0);
     let next: &(dyn Fn() + Sync) =
         &|| progress(&format!("{} of {total} rows altered", done.fetch_add(1, Ordering::Relaxed)));
     let mut found = DirectedResults::default();
@@ -72,7 +73,9 @@ pub fn all(templates: &Templates, every: usize, progress: &(dyn Fn(&str) + Sync)
     });
     for part in parts {
         let part = part?;
-        part.done.into_iter().for_each(|(what, count)| *found.done.entry(what).or_default() += count);
+        for (what, count) in part.done {
+            *found.done.entry(what).or_default() += count;
+        }
         found.failures.extend(part.failures);
     }
     match older_peer(template) {
@@ -138,7 +141,8 @@ fn alterations(template: &Template) -> Result<Vec<Alteration>> {
     let description = "the last byte".to_owned();
     all.push(Alteration { what: OWNER, description, key: owner.clone(), value: seal(owner, altered) });
     for pair in template.contents.records.windows(2) {
-        let (before, record) = (pair[0].term, &pair[1]);
+        let before = pair[0].term;
+        let record = &pair[1];
         let Some(entry) = &record.entry else { continue };
         let (key, value) = record_row(record.index, record.term, before ^ 1, entry);
         if rows.iter().any(|(found, old)| *found == key && old.len() == value.len()) {
@@ -210,15 +214,18 @@ fn older_peer(template: &Template) -> Result<u64> {
     let expected = Expected { cluster_id: meta.cluster_id, node: meta.node.clone() };
     let db = Path::new("sled/db");
     let before = fs::read(dir.join(db))?;
-    let (peer, incarnation) = (NodeId(2), 77);
+    let peer = NodeId(2);
+    let incarnation = 77;
     let (mut store, reader, opened) = SledStore::open(&dir, &expected)?;
     ensure!(opened.peers.get(&peer).is_some_and(|known| *known != incarnation), "the peer was never met");
     store.write(&Batch { peers: vec![(peer, incarnation)], ..Batch::default() })?;
     drop(reader);
     store.close()?;
-    let (whole, after) = (Files::read(&dir)?, fs::read(dir.join(db))?);
+    let whole = Files::read(&dir)?;
+    let after = fs::read(dir.join(db))?;
     let written = (0..after.len()).filter(|at| before.get(*at) != after.get(*at));
-    let (mut flips, mut refused) = (0, 0);
+    let mut flips = 0;
+    let mut refused = 0;
     let step = FLIP_EVERY.max(written.clone().count().div_ceil(FLIPS_MAX));
     for at in written.step_by(step) {
         fs::remove_dir_all(&dir)?;

@@ -127,7 +127,7 @@ fn attempt(templates: &Templates, number: u64, rng: &mut ChaCha8Rng) -> Damage {
     }
     let is_sealed = template == SEALED;
     let (folder, log) = if is_sealed { ("ranges/", "ranges/000000000000/db.lz4") } else { ("", "sled/db") };
-    let others = Vec::from_iter(files.files.keys().filter(|name| name.starts_with(folder) && *name != log).cloned());
+    let others: Vec<_> = files.files.keys().filter(|name| name.starts_with(folder) && *name != log).cloned().collect();
     let file = match others.choose(rng) {
         Some(other) if rng.random_bool(0.4) => other.clone(),
         _ => log.to_owned(),
@@ -232,7 +232,8 @@ fn within(kind: Corruption, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String
             format!("bytes {:?}", begin..end)
         }
         Corruption::Swapped | Corruption::Doubled => {
-            let (from, to) = (page(any_page(rng)), page(any_page(rng)));
+            let from = page(any_page(rng));
+            let to = page(any_page(rng));
             let count = from.len().min(to.len());
             let first = bytes[from.start..from.start + count].to_vec();
             if kind == Corruption::Swapped {

@@ -65,7 +65,8 @@ pub fn classify_all(
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..jobs)
             .map(|job| {
-                let (next, classified) = (&next, &classified);
+                let next = &next;
+                let classified = &classified;
                 scope.spawn(move || -> Result<()> {
                     let mut slot = Slot { pool_config, job, worker: None };
                     loop {

@@ -97,7 +97,8 @@ impl DamageReport {
 
 /// Performs a run.
 pub async fn run(options: &DamageOptions) -> Result<DamageReport> {
-    let (begun, last_line) = (Instant::now(), Mutex::new(None::<Instant>));
+    let begun = Instant::now();
+    let last_line = Mutex::new(None::<Instant>);
     let progress = |text: &str| {
         if std::io::stderr().is_terminal() {
             eprint!("\r\x1b[K{text}");
@@ -120,7 +121,9 @@ pub async fn run(options: &DamageOptions) -> Result<DamageReport> {
     let numbers: Vec<u64> = (options.first..options.first.saturating_add(options.count)).collect();
     let done = |done: u64| progress(&format!("{done} of {} damages", options.count));
     let classified = {
-        let (pool_config, templates, numbers) = (&pool_config, &templates, &numbers);
+        let pool_config = &pool_config;
+        let templates = &templates;
+        let numbers = &numbers;
         let real_every = options.real_every.max(1);
         classify_all(pool_config, templates, numbers, real_every, &done)?
     };

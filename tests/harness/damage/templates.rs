@@ -134,7 +134,8 @@ async fn send_requests(cluster: &mut Cluster, number: &mut u64, count: u64) -> R
     cluster.leader().await?;
     let mut tasks = Vec::new();
     for (at, socket) in cluster.sockets().into_iter().enumerate() {
-        let (from, to) = (*number, *number + count);
+        let from = *number;
+        let to = *number + count;
         tasks.push(tokio::spawn(async move {
             for number in (from..to).skip(at).step_by(NODES) {
                 let request = Request::new(RequestId::parse(&format!("r-{number}"))?, operation(number)?)?;

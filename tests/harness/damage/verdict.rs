@@ -191,7 +191,8 @@ fn only_behind(template: &Template, found: &Contents) -> bool {
 
 /// Checks that everything below the watermark is present, and that nothing was added.
 fn only_unsynced_is_missing(template: &Template, found: &Contents) -> Result<()> {
-    let (watermark, intact) = (&template.watermark, &template.contents);
+    let watermark = &template.watermark;
+    let intact = &template.contents;
     ensure!(found.meta == intact.meta, "the identity");
     ensure!(found.records.len() <= intact.records.len(), "more records");
     ensure!(found.records[..] == intact.records[..found.records.len()], "other records");

@@ -24,12 +24,16 @@ pub async fn run(socket: PathBuf, count: u64, accounts: u64, batch: Option<NonZe
     let batch = batch.map_or(BATCH, NonZeroU64::get);
     let client = NodeClient::new(socket, TIMEOUT);
     // New ids in every run, so that a second run adds to the first.
-    let (run, mut rng) = (rand::random::<u64>(), ChaCha8Rng::seed_from_u64(1));
+    let run = rand::random::<u64>();
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     for first in (0..count).step_by(batch as usize) {
-        let (mut holds, mut posts) = (Many::default(), Many::default());
+        let mut holds = Many::default();
+        let mut posts = Many::default();
         for number in first..count.min(first + batch) {
             let (from, to) = pair(&mut rng, accounts);
-            let (from, to, amount) = (account(from)?, account(to)?, Amount::new(1)?.into());
+            let from = account(from)?;
+            let to = account(to)?;
+            let amount = Amount::new(1)?.into();
             let hold =
                 Operation::Pending { from, to, amount, timeout_ms: EXPIRY_MS, memo: String::new(), four_eyes: false };
             let hold = request(&format!("hold-{run:016x}-{number:012}"), hold)?;

@@ -119,7 +119,9 @@ struct Writer {
 
 impl Writer {
     fn create(data: &Path, genesis: &Block) -> Result<Self> {
-        let (cluster_id, node, incarnation) = (genesis.hash(), members::name(1), rand::random());
+        let cluster_id = genesis.hash();
+        let node = members::name(1);
+        let incarnation = rand::random();
         SledStore::create(data, &Meta { cluster_id, node: node.clone(), number: 1, incarnation }, genesis)?;
         let (store, reader, mut opened) = SledStore::open(data, &Expected { cluster_id, node })?;
         opened.state.set_secret(raftbank_ledger::Seed(rand::random()));

@@ -15,12 +15,15 @@ use super::{account, pair, request};
 /// Writes `count` transfers. Transfer N has the pairs `order=N`, which is unique, and `channel=web`, which all share.
 pub async fn run(socket: PathBuf, count: u64, accounts: u64) -> Result<()> {
     ensure!(accounts >= 2, "a transfer needs two accounts");
-    let (client, mut rng) = (NodeClient::new(socket, TIMEOUT), ChaCha8Rng::seed_from_u64(1));
+    let client = NodeClient::new(socket, TIMEOUT);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     for first in (0..count).step_by(BATCH as usize) {
         let mut batch = Many::default();
         for number in first..count.min(first + BATCH) {
             let (from, to) = pair(&mut rng, accounts);
-            let (from, to, amount) = (account(from)?, account(to)?, Amount::new(1)?.into());
+            let from = account(from)?;
+            let to = account(to)?;
+            let amount = Amount::new(1)?.into();
             let transfer =
                 request(&format!("order-{number:012}"), Operation::Transfer { from, to, amount, memo: String::new() })?;
             let metadata = Metadata::new([("channel", "web".to_owned()), ("order", number.to_string())])?;

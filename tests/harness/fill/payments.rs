@@ -48,7 +48,7 @@ impl Payments {
             }
             3 => {
                 let reserve = Some(self.leg_from(&leg)?.to).filter(|reserve| *reserve != leg.to);
-                let from = Vec::from_iter(reserve.into_iter().chain([leg.from]));
+                let from: Vec<_> = reserve.into_iter().chain([leg.from]).collect();
                 transaction(vec![Step::Draw { from, to: leg.to, amount: Some(leg.amount), memo: leg.memo }])
             }
             5 => {

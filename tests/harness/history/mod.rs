@@ -244,8 +244,8 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
                 }
             }
             if let Some(Transaction { effects, failure, .. }) = entry.request.transaction() {
-                let (recorded, expected) =
-                    ((&effects[..], failure.as_ref().map(|failure| failure.step)), model.result());
+                let recorded = (&effects[..], failure.as_ref().map(|failure| failure.step));
+                let expected = model.result();
                 if recorded != expected {
                     violated!("block {height}: {id} records {recorded:?}, and should record {expected:?}");
                 }

@@ -119,7 +119,8 @@ impl Load {
 
     /// Waits up to `limit` for `count` more acknowledgements. Returns whether they came.
     pub async fn progress(&self, count: u64, limit: Duration) -> bool {
-        let (goal, deadline) = (self.acknowledged() + count, Instant::now() + limit);
+        let goal = self.acknowledged() + count;
+        let deadline = Instant::now() + limit;
         while self.acknowledged() < goal {
             if Instant::now() > deadline {
                 return false;
@@ -191,7 +192,8 @@ impl LoadClient {
     /// Reads at its current node. A failed read is not recorded.
     async fn read(&mut self) -> Option<View> {
         let client = self.client().await?;
-        let (timeout, sent) = (self.plan.timeout, moment());
+        let timeout = self.plan.timeout;
+        let sent = moment();
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         let local = self.rng.random_bool(0.3);
         let message = if self.rng.random_bool(0.2) {
@@ -209,7 +211,8 @@ impl LoadClient {
             }
         };
         let sight = sight.expect("a node sends canonical bytes");
-        let (node, known) = (self.at, moment());
+        let node = self.at;
+        let known = moment();
         Some(View { node, sent, known, linearizable: !local, height: Some(height), sight })
     }
 
@@ -229,13 +232,16 @@ impl LoadClient {
         let from = self.rng.random_range(0..accounts);
         let to = (from + self.rng.random_range(1..accounts)) % accounts;
         let amount = self.rng.random_range(1..=self.plan.amount_max);
-        let (from, to) = (format!("a{from}"), format!("a{to}"));
+        let from = format!("a{from}");
+        let to = format!("a{to}");
         if self.plan.transactions && self.rng.random_bool(0.5) {
             return self.transaction(id, &from, &to);
         }
         let kind = if self.plan.mixed { self.rng.random_range(0..10) } else { 9 };
         let mut request = transfer(id, &from, &to, amount)?;
-        let (from, to, amount) = (Account::parse(&from)?, Account::parse(&to)?, money(amount)?);
+        let from = Account::parse(&from)?;
+        let to = Account::parse(&to)?;
+        let amount = money(amount)?;
         let memo = String::new();
         request.operation = match kind {
             0 => {

@@ -14,11 +14,12 @@ pub(super) const REMEMBERED_MAX: usize = 1_000;
 
 impl LoadClient {
     pub(super) fn transaction(&mut self, id: &str, from: &str, to: &str) -> Result<Request> {
-        let (from, to) = (Account::parse(from)?, Account::parse(to)?);
+        let from = Account::parse(from)?;
+        let to = Account::parse(to)?;
         let wallet = Account::parse(&format!("{}-{}.wallet", self.plan.prefix, self.number))?;
         let leg = Leg { from, to, amount: money(self.rng.random_range(2..6))?, memo: String::new() };
-        let (transfer, top_up) =
-            (Step::Transfer(leg.clone()), Step::Transfer(Leg { to: wallet.clone(), ..leg.clone() }));
+        let transfer = Step::Transfer(leg.clone());
+        let top_up = Step::Transfer(Leg { to: wallet.clone(), ..leg.clone() });
         let draw = |from, amount| Step::Draw { from, to: leg.to.clone(), amount, memo: String::new() };
         let old = self.committed.get(self.rng.random_range(0..self.committed.len().max(1))).map(Original::of);
         let mut originals = Vec::new();
@@ -44,7 +45,8 @@ impl LoadClient {
                 // One unit of its last step, which may be a hold, a post or a draw, or all that is left of it.
                 let last = (0..2).rev().find(|step| !old.refundable(Some(*step)).is_empty());
                 let (step, amount) = if kind < 11 { (last, Some(money(1)?)) } else { (None, None) };
-                let (request, force) = (old.id.clone(), self.rng.random_bool(0.2));
+                let request = old.id.clone();
+                let force = self.rng.random_bool(0.2);
                 originals.push(old);
                 vec![transfer, Step::Refund { request, step, amount, memo: String::new(), force }]
             }

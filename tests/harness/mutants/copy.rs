@@ -17,7 +17,8 @@ pub fn update(from: &Path, to: &Path, patched: &BTreeMap<PathBuf, String>) -> Re
         fs::remove_file(to.join(stale))?;
     }
     for path in wanted {
-        let (source, copy) = (from.join(&path), to.join(&path));
+        let source = from.join(&path);
+        let copy = to.join(&path);
         let bytes = match patched.get(&path) {
             Some(text) => text.clone().into_bytes(),
             None => fs::read(&source).with_context(|| format!("reading {}", source.display()))?,
@@ -32,11 +33,13 @@ pub fn update(from: &Path, to: &Path, patched: &BTreeMap<PathBuf, String>) -> Re
 
 /// The regular files below `root`, relative to it, whether or not git tracks them. Build output is left out.
 pub fn sources(root: &Path) -> Result<BTreeSet<PathBuf>> {
-    let (mut files, mut dirs) = (BTreeSet::new(), vec![PathBuf::new()]);
+    let mut files = BTreeSet::new();
+    let mut dirs = vec![PathBuf::new()];
     while let Some(dir) = dirs.pop() {
         for entry in fs::read_dir(root.join(&dir)).with_context(|| format!("listing {}", root.join(&dir).display()))? {
             let entry = entry?;
-            let (name, kind) = (entry.file_name(), entry.file_type()?);
+            let name = entry.file_name();
+            let kind = entry.file_type()?;
             // Cargo tags a target directory, whatever its name.
             if IGNORED.iter().any(|ignored| name == *ignored) || entry.path().join("CACHEDIR.TAG").exists() {
                 continue;

@@ -66,7 +66,8 @@ enum Line<'a> {
 }
 
 fn parse(patch: &str) -> Result<Vec<Hunk<'_>>> {
-    let (mut hunks, mut path) = (Vec::new(), None);
+    let mut hunks = Vec::new();
+    let mut path = None;
     for line in patch.lines().filter(|line| !["diff ", "index ", "--- "].iter().any(|start| line.starts_with(start))) {
         if let Some(next) = line.strip_prefix("+++ b/") {
             path = Some(next);
@@ -103,13 +104,16 @@ impl PatchedFile {
     }
 
     fn add(&mut self, hunk: &[Line<'_>]) -> Result<()> {
-        let old = Vec::from_iter(hunk.iter().filter_map(|line| match line {
-            Line::Kept(text) | Line::Removed(text) => Some(*text),
-            Line::Added(_) => None,
-        }));
+        let old: Vec<_> = hunk
+            .iter()
+            .filter_map(|line| match line {
+                Line::Kept(text) | Line::Removed(text) => Some(*text),
+                Line::Added(_) => None,
+            })
+            .collect();
         ensure!(!old.is_empty(), "it has no context");
         let places = self.lines.windows(old.len()).enumerate().filter(|(_, lines)| **lines == old);
-        let mut at = match Vec::from_iter(places.map(|(at, _)| at))[..] {
+        let mut at = match places.map(|(at, _)| at).collect::<Vec<_>>()[..] {
             [at] => at,
             [] => bail!("these lines are not in the file:\n{}", old.join("\n")),
             _ => bail!("these lines occur more than once, so it needs more context:\n{}", old.join("\n")),

@@ -20,7 +20,9 @@ fn growth_beyond_the_tolerance_fails_and_within_it_does_not() {
     assert_eq!(at(tolerance(name) * 1.1), [Verdict::Grew]);
     assert_eq!(at(-0.01), [Verdict::Same]);
     assert_eq!(at(-0.03), [Verdict::Fell]);
-    assert!(Verdict::Grew.fails() && !Verdict::Fell.fails() && !Verdict::Same.fails());
+    assert!(Verdict::Grew.fails());
+    assert!(!Verdict::Fell.fails());
+    assert!(!Verdict::Same.fails());
 }
 
 #[test]
@@ -41,7 +43,8 @@ fn growth_from_zero_fails() {
 fn a_missing_name_fails_on_either_side_unless_it_was_skipped() {
     assert_eq!(verdicts(&[("a", 1.0)], &[]), [Verdict::Missing]);
     assert_eq!(verdicts(&[], &[("a", 1.0)]), [Verdict::New]);
-    assert!(Verdict::Missing.fails() && Verdict::New.fails());
+    assert!(Verdict::Missing.fails());
+    assert!(Verdict::New.fails());
     assert_eq!(verdicts(&[("x/instructions", 1.0)], &[]), [Verdict::Skipped]);
     assert!(!Verdict::Skipped.fails());
 }

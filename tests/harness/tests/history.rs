@@ -107,7 +107,10 @@ fn every_false_history_is_rejected() {
         ("not in the chain", |h| h.attempts.push(acknowledged("w", (50, 60), (2, 1), "committed"))),
         ("reported as not executed", |h| h.attempts[2].fate = Fate::NotExecuted),
         ("an unexpected response", |h| h.attempts[2].fate = Fate::Surprise("?".to_owned())),
-        ("z completed before x began", |h| (h.attempts[2].sent, h.attempts[2].known) = (1, 5)),
+        ("z completed before x began", |h| {
+            h.attempts[2].sent = 1;
+            h.attempts[2].known = 5;
+        }),
         ("a stale read", |h| h.views[1] = view((50, 60), true, 1, balance("a", 70))),
         ("a read of a later write", |h| h.views[0] = view((21, 28), true, 2, balance("a", 80))),
         ("reads that go back", |h| {
@@ -157,7 +160,8 @@ fn invalid_chain_is_rejected() {
 
 #[test]
 fn held_amounts_are_checked() {
-    let (from, to) = (account("a"), account("b"));
+    let from = account("a");
+    let to = account("b");
     let amount = Amount::new(25).unwrap().into();
     let operation = Operation::Pending { from, to, amount, timeout_ms: 9, memo: String::new(), four_eyes: false };
     let pending = Request::new(RequestId::parse("p").unwrap(), operation).unwrap();
@@ -169,5 +173,6 @@ fn held_amounts_are_checked() {
         check_chain(&chain, &History { attempts, views: vec![view] })
     };
     assert!(check(funds(25, 25)).is_ok(), "{:?}", check(funds(25, 25)).err());
-    assert!(check(funds(25, 0)).is_err() && check(funds(50, 25)).is_err());
+    assert!(check(funds(25, 0)).is_err());
+    assert!(check(funds(50, 25)).is_err());
 }

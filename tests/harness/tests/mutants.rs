@@ -37,14 +37,16 @@ fn stale_ambiguous_or_conflicting_patch_is_named() {
         ("b\n", "not a line of a unified diff"),
     ] {
         let message = format!("{:#}", patched("a\nb\na\n", &["-b\n+0\n", hunk]).unwrap_err());
-        assert!(message.contains("1.patch no longer applies") && message.contains(cause), "{message}");
+        assert!(message.contains("1.patch no longer applies"), "{message}");
+        assert!(message.contains(cause), "{message}");
     }
 }
 
 #[test]
 fn update_touches_only_what_has_changed() {
     let dir = tempfile::tempdir().unwrap();
-    let (from, to) = (dir.path(), &dir.path().join("target/copy"));
+    let from = dir.path();
+    let to = &dir.path().join("target/copy");
     for name in ["edited", "patched", "removed", "same"] {
         fs::write(from.join(name), "old").unwrap();
     }
@@ -61,7 +63,7 @@ fn update_touches_only_what_has_changed() {
         let is_untouched = to.join(&path).metadata().unwrap().modified().unwrap() == SystemTime::UNIX_EPOCH;
         format!("{} {} {is_untouched}", path.display(), fs::read_to_string(to.join(&path)).unwrap())
     };
-    let copied = Vec::from_iter(sources(to).unwrap().into_iter().map(describe));
+    let copied: Vec<_> = sources(to).unwrap().into_iter().map(describe).collect();
     assert_eq!(copied, ["edited new false", "patched mutant true", "same old true"]);
     assert_eq!(fs::read_to_string(from.join("patched")).unwrap(), "old");
 }

@@ -59,7 +59,9 @@ pub struct TortureReport {
 impl fmt::Display for TortureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sum = &self.summary;
-        self.skipped.iter().try_for_each(|skipped| writeln!(f, "skipped: {skipped}"))?;
+        for skipped in &self.skipped {
+            writeln!(f, "skipped: {skipped}")?;
+        }
         for kind in Fault::ALL.map(Fault::name) {
             writeln!(f, "{:>10} {kind}", self.faults.get(kind).copied().unwrap_or(0))?;
         }

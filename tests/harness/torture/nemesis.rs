@@ -143,7 +143,8 @@ impl Nemesis {
             Fault::Partition if self.cluster.has_relay() => {
                 let side: Vec<bool> = (0..size).map(|_| rng.random_bool(0.5)).collect();
                 let group = |which: bool| (0..size).filter(|&node| side[node] == which).collect::<Vec<_>>();
-                let (a, b) = (group(true), group(false));
+                let a = group(true);
+                let b = group(false);
                 if a.is_empty() || b.is_empty() {
                     return Ok(false);
                 }

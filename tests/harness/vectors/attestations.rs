@@ -41,7 +41,7 @@ pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
         vectors.case(
             0,
             "an attestation",
-            &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(detached)),
+            &["receipt", &name, "--keys", KEYS].into_iter().chain(detached).collect::<Vec<_>>(),
         );
     }
     let counted = vectors.file("attested-balance.txt", ledger.balance("customer:1", size - 2, size)?);
@@ -67,7 +67,8 @@ pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
 
 /// Before the last attestation, the customers have 70.00 EUR and 2.50 USD, and owe 5.00 EUR.
 fn customers() -> Result<Vec<Request>> {
-    let (usd, most) = (money("0.01 USD")?.asset, "92233720368547758.07 EUR");
+    let usd = money("0.01 USD")?.asset;
+    let most = "92233720368547758.07 EUR";
     let mut operations = vec![
         open("customer:1", eur()?, 0),
         open("customer:2", eur()?, 1_000),
@@ -79,7 +80,8 @@ fn customers() -> Result<Vec<Request>> {
         pay("world:USD", "customer:4", "2.50 USD", ""),
     ];
     for number in 0..3 {
-        let (creditor, debtor) = (format!("large:{number}"), format!("large:{number}:debt"));
+        let creditor = format!("large:{number}");
+        let debtor = format!("large:{number}:debt");
         operations.extend([open(&creditor, eur()?, 0), open(&debtor, eur()?, OVERDRAFT_UNLIMITED)]);
         operations.push(pay(&debtor, &creditor, most, ""));
     }

@@ -80,9 +80,11 @@ fn forgeries(vectors: &mut Vectors) -> Result<()> {
     ledger.push(vec![request("rent", pay("")?)?], 0)?;
     let chain = vectors.file("blinded-genesis-chain.jsonl", export(&ledger.blocks));
     vectors.case(0, "a chain that starts at level 3", &["export", &chain]);
-    let (last, blinding) = (&ledger.blocks[1], ledger.blocks[1].blinding.context("a seed")?);
+    let last = &ledger.blocks[1];
+    let blinding = ledger.blocks[1].blinding.context("a seed")?;
     let with = |blinding: Option<Blinding>| -> Result<String> {
-        let (version, blinding_hash) = (1 + u32::from(blinding.is_some()), blinding.as_ref().map(Blinding::hash));
+        let version = 1 + u32::from(blinding.is_some());
+        let blinding_hash = blinding.as_ref().map(Blinding::hash);
         let block = Block { blinding, ..last.clone() };
         let transaction_root = raftbank_ledger::merkle::root(&block.entry_leaves());
         let header = Header { version, blinding_hash, transaction_root, ..last.header.clone() };
@@ -118,15 +120,19 @@ fn finalized() -> Result<SampleLedger> {
     for number in 0..BACKFILL_PER_BLOCK + 16 {
         genesis.accounts.push(GenesisAccount::new(Account::parse(&format!("c{number}"))?, 0));
     }
-    let (alice, bob) = (Account::parse("alice")?, Account::parse("bob")?);
+    let alice = Account::parse("alice")?;
+    let bob = Account::parse("bob")?;
     let hold = |id| {
-        let (from, to, amount) = (alice.clone(), bob.clone(), Amount::new(3)?.into());
+        let from = alice.clone();
+        let to = bob.clone();
+        let amount = Amount::new(3)?.into();
         request(id, Operation::Pending { from, to, amount, timeout_ms: 60_000, memo: String::new(), four_eyes: false })
     };
     let post =
         |id, hold| request(id, Operation::Post { pending: RequestId::parse(hold)?, amount: None, memo: String::new() });
     let refund = |id| {
-        let (metadata, operation) = (Default::default(), pay("")?);
+        let metadata = Default::default();
+        let operation = pay("")?;
         let original = Box::new(Original { id: RequestId::parse("rent")?, date: None, metadata, operation });
         request(id, Operation::Reverse { original, amount: Some(Amount::new(1)?.into()), memo: String::new() })
     };
@@ -146,7 +152,9 @@ fn finalized() -> Result<SampleLedger> {
         vec![post("post-2", "open")?, request("long", pay(&"\u{1}".repeat(93))?)?, refund("back-2")?, put("put-2")?],
     ];
     let mut ledger = SampleLedger::begin(&genesis)?;
-    (0..).zip(batches).try_for_each(|(number, batch)| ledger.push(batch, number))?;
+    for (number, batch) in (0..).zip(batches) {
+        ledger.push(batch, number)?;
+    }
     Ok(ledger)
 }
 
@@ -155,6 +163,7 @@ fn request(id: &str, operation: Operation) -> Result<Request> {
 }
 
 fn pay(memo: &str) -> Result<Operation> {
-    let (from, to) = (Account::parse("alice")?, Account::parse("bob")?);
+    let from = Account::parse("alice")?;
+    let to = Account::parse("bob")?;
     Ok(Operation::Transfer { from, to, amount: Amount::new(5)?.into(), memo: memo.to_owned() })
 }

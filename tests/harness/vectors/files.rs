@@ -72,7 +72,8 @@ impl Vectors {
 }
 
 fn all() -> Result<(Vec<File>, Vec<Case>)> {
-    let (ledger, other) = (SampleLedger::new("pepper")?, SampleLedger::new("salt")?);
+    let ledger = SampleLedger::new("pepper")?;
+    let other = SampleLedger::new("salt")?;
     let mut vectors = Vectors::default();
     vectors.file("keys.txt", ledger.keys()?);
     vectors.file("keys-witness.txt", ledger.keys_with_witness()?);
@@ -251,7 +252,8 @@ fn unknown_signers(ledger: &SampleLedger, other: &SampleLedger, vectors: &mut Ve
         receipt.log.checkpoint.signatures = signatures;
         receipt
     };
-    let (all, foreign) = (ledger.signed_by(SIZE, &[0, 1, 2]).signatures, other.checkpoint(SIZE).signatures);
+    let all = ledger.signed_by(SIZE, &[0, 1, 2]).signatures;
+    let foreign = other.checkpoint(SIZE).signatures;
     vectors.checked(0, "an unknown witness", "receipt", "receipt-cosigned.txt", with(ledger.cosigned(SIZE).signatures));
     let mut renewed = all.clone();
     renewed[2].id[0] ^= 1;

@@ -34,7 +34,8 @@ pub(super) fn capture(hold: &str, amount: Option<&str>) -> Result<Step> {
 }
 
 pub(super) fn refund(of: &str, step: Option<u8>, amount: Option<&str>) -> Result<Step> {
-    let (request, amount) = (RequestId::parse(of)?, amount.map(money).transpose()?);
+    let request = RequestId::parse(of)?;
+    let amount = amount.map(money).transpose()?;
     Ok(Step::Refund { request, step, amount, memo: String::new(), force: false })
 }
 
@@ -154,7 +155,8 @@ pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
 
 /// The hashes and the state root are consistent, so only executing the transaction exposes the forgery.
 fn forged_results(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
-    let (less, shop) = (money("0.99 EUR")?, account("shop")?);
+    let less = money("0.99 EUR")?;
+    let shop = account("shop")?;
     let mut forge = |name: &str, why, id, forgery: &dyn Fn(&mut Transaction)| -> Result<()> {
         let last = ledger.altered(id, |request| {
             if let Operation::Transaction(transaction) = &mut request.operation {
@@ -197,7 +199,11 @@ fn receipts(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
         let name = vectors.file(&format!("market-receipt-{id}.txt"), receipt);
         let detached = detached.map(|request| vectors.file(&format!("market-request-{id}.json"), request));
         let detached = detached.iter().flat_map(|file| ["--request", file]);
-        vectors.case(0, "a receipt", &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(detached)));
+        vectors.case(
+            0,
+            "a receipt",
+            &["receipt", &name, "--keys", KEYS].into_iter().chain(detached).collect::<Vec<_>>(),
+        );
     }
     // Those after the first two would give the bytes of the genuine entry to a lenient reader.
     for (name, why, id, old, new) in [

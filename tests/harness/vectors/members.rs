@@ -92,7 +92,8 @@ pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
     vectors.case(6, "two members with one key", &["export", &bad]);
 
     let lines: Vec<String> = keys.to_string().lines().map(|line| format!("{line}\n")).collect();
-    let (second, first) = (lines.len() - 1, lines.len() - 3);
+    let second = lines.len() - 1;
+    let first = lines.len() - 3;
     let mut swapped = lines.clone();
     swapped.swap(first, second);
     let bad = vectors.file("bad-members-keys-order.txt", swapped.concat());

@@ -95,8 +95,8 @@ impl SampleLedger {
         for block in 0..blocks {
             let batch: Result<Vec<Request>> = (0..1 + block % 7)
                 .map(|index| {
-                    let (from, to) =
-                        (Account::parse("bob")?, Account::parse(&format!("account-{}", (block + index) % 21))?);
+                    let from = Account::parse("bob")?;
+                    let to = Account::parse(&format!("account-{}", (block + index) % 21))?;
                     let amount = Amount::new(1)?.into();
                     let operation = Operation::Transfer { from, to, amount, memo: String::new() };
                     Ok(Request::new(RequestId::parse(&format!("grow-{block}-{index}"))?, operation)?)
@@ -174,7 +174,8 @@ impl SampleLedger {
             PlaceInTree::Other { key, value } => Some((key, value)),
             PlaceInTree::Value(_) | PlaceInTree::Empty => None,
         };
-        let (header, salt) = (self.blocks[height].header.clone(), self.states[height].account_salt(&account));
+        let header = self.blocks[height].header.clone();
+        let salt = self.states[height].account_salt(&account);
         let log = self.log_proof(height, self.checkpoint(size));
         Ok(BalanceProof { account, state, header, salt, other, siblings, log })
     }
@@ -236,7 +237,9 @@ fn batches() -> Result<Vec<Vec<Request>>> {
         Ok::<Operation, anyhow::Error>(Operation::Open { account: account(name)?, asset: Asset::NONE, overdraft: 0 })
     };
     let transfer = |from: &str, to: &str, amount: u64, memo: &str| -> Result<Operation> {
-        let (from, to, amount) = (account(from)?, account(to)?, Amount::new(amount)?.into());
+        let from = account(from)?;
+        let to = account(to)?;
+        let amount = Amount::new(amount)?.into();
         Ok(Operation::Transfer { from, to, amount, memo: memo.to_owned() })
     };
     let mut batches = vec![

@@ -50,7 +50,9 @@ pub(super) fn close(name: &str) -> Result<Operation> {
 }
 
 fn hold(to: &str, amount: &str, four_eyes: bool) -> Result<Operation> {
-    let (from, to, amount) = (account("alice")?, account(to)?, money(amount)?);
+    let from = account("alice")?;
+    let to = account(to)?;
+    let amount = money(amount)?;
     Ok(Operation::Pending { from, to, amount, timeout_ms: 900_000, memo: "order".to_owned(), four_eyes })
 }
 
@@ -114,7 +116,8 @@ fn last(rent: &Request, split: &Request, order: &Request) -> Result<Vec<Request>
 
 /// A request of this verb that commits after those of the verbs before it. No wildcard: a new verb needs an example.
 fn example(verb: Verb, rent: &Request) -> Result<Operation> {
-    let (alice, memo) = (account("alice")?, "cash".to_owned());
+    let alice = account("alice")?;
+    let memo = "cash".to_owned();
     match verb {
         Verb::Open => open("new", eur()?, 100),
         Verb::Transfer => pay("alice", "shop", "1.00 EUR", "Müller"),
@@ -166,7 +169,8 @@ impl SampleLedger {
     /// A ledger with assets, and four blocks after block 0.
     pub fn with_assets() -> Result<Self> {
         let mut ledger = Self::begin(&genesis()?)?;
-        let (gbp, usd) = (Asset::new("GBP", 18)?, Asset::new("USD", 2)?);
+        let gbp = Asset::new("GBP", 18)?;
+        let usd = Asset::new("USD", 2)?;
         let credit = |name: &str, amount: &str| {
             Ok(Operation::Credit { account: account(name)?, amount: money(amount)?, memo: "cash".to_owned() })
         };
@@ -242,7 +246,8 @@ pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
         let bad = vectors.file(&format!("bad-money-{name}.jsonl"), lines.concat().replacen(old, new, 1));
         vectors.case(6, why, &["export", &bad]);
     }
-    let (kim, one) = (Author::parse("kim")?, Some(money("1.00 EUR")?));
+    let kim = Author::parse("kim")?;
+    let one = Some(money("1.00 EUR")?);
     let same = ledger.altered("post-other", |request| request.by = Some(kim.clone()))?;
     let more = ledger.altered("back-2", |request| {
         if let Operation::Reverse { amount, .. } = &mut request.operation {

@@ -21,7 +21,8 @@ const NOW_MS: u64 = 1_804_239_000_000;
 impl SampleLedger {
     /// The receipt of an account's movements in a request or, without an account, that of a single capture.
     pub fn movement_receipt(&self, height: usize, index: usize, account: Option<&Account>) -> Option<MovementReceipt> {
-        let (block, holds) = (&self.blocks[height], self.states[height].pendings());
+        let block = &self.blocks[height];
+        let holds = self.states[height].pendings();
         let entry = &block.entries[index];
         let hold = entry.request.operation.ended_hold_of_single_verb().and_then(|id| holds.get(id));
         let leaf = MovementLeaf::of(index as u32, entry, hold, account)?;
@@ -46,7 +47,9 @@ pub fn without_movement_roots(export: &str) -> String {
 
 pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
     let mut script = Script::new()?;
-    [finalize, payments, holds, refunds].iter().try_for_each(|part| part(&mut script))?;
+    for part in &[finalize, payments, holds, refunds] {
+        part(&mut script)?;
+    }
     let ledger = script.ledger;
     vectors.file(KEYS, ledger.keys()?);
     [exports, receipts, changed, rearranged].iter().try_for_each(|part| part(&ledger, vectors))
@@ -83,7 +86,7 @@ fn payments(script: &mut Script) -> Result<()> {
     let wages = || ["alice", "cash:ada", "promo:ada", "fees"].map(|to| transfer("shop", to, "2.00 EUR"));
     script.run("wages", "committed", wages())?;
     let funded = wages().into_iter().chain([transfer("world:EUR", "shop", "7.00 EUR")]);
-    script.run("funded", "committed", Vec::from_iter(funded))?;
+    script.run("funded", "committed", funded.collect::<Vec<_>>())?;
     script.run("fine", "committed", [force("alice", "fees", "3.00 EUR"), transfer("cash:ada", "shop", "1.00 EUR")])?;
     script.commit(NOW_MS)
 }
@@ -115,7 +118,8 @@ fn refunds(script: &mut Script) -> Result<()> {
 }
 
 fn exports(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
-    let (blocks, chain) = (&ledger.blocks, export(&ledger.blocks));
+    let blocks = &ledger.blocks;
+    let chain = export(&ledger.blocks);
     let head = vectors.file("movement-checkpoint.txt", ledger.checkpoint(blocks.len()));
     for (name, why, text) in [
         ("movement-chain.jsonl", "a chain that is finalized to level 4", chain.clone()),
@@ -132,7 +136,8 @@ fn exports(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
         Ok(export(&blocks[..height]) + &export(&[Block { header, ..blocks[height].clone() }]))
     };
     let blinding = |height: usize| blocks[height].blinding.context("a seed");
-    let (wrong, early) = (with_root(3, blocks[4].movement_root())?, MovementTree::of(&blocks[1], |_| None));
+    let wrong = with_root(3, blocks[4].movement_root())?;
+    let early = MovementTree::of(&blocks[1], |_| None);
     let stated = |height: usize, root: Hash| {
         let line = without_movement_roots(&export(&blocks[height..=height]));
         export(&blocks[..height]) + &line.replacen("\"nonce\"", &format!("\"movement_root\":\"{root}\",\"nonce\""), 1)
@@ -192,7 +197,9 @@ fn refuse(vectors: &mut Vectors, name: &str, why: &'static str, text: impl ToStr
 }
 
 fn changed(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
-    let (purchase, forced, single) = (("purchase", "cash:ada"), ("chargeback", "cash:ada"), ("capture", ""));
+    let purchase = ("purchase", "cash:ada");
+    let forced = ("chargeback", "cash:ada");
+    let single = ("capture", "");
     for (name, why, (id, account), old, new) in [
         ("amount", "another amount", purchase, r#""30.00""#, r#""300.00""#),
         ("decimals", "the same units with other decimals", purchase, r#""30.00""#, r#""3000""#),
@@ -224,7 +231,8 @@ fn changed(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
 
 fn rearranged(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
     let good = ledger.movements_in("undone", "cash:ada")?;
-    let (sibling, payee) = (ledger.movements_in("purchase", "cash:ada")?, ledger.movements_in("undone", "shop")?);
+    let sibling = ledger.movements_in("purchase", "cash:ada")?;
+    let payee = ledger.movements_in("undone", "shop")?;
     let later = ledger.movements_in("chargeback", "cash:ada")?;
     let mut forge = |name, why, forgery: &dyn Fn(&mut MovementReceipt)| {
         let mut bad = good.clone();
@@ -239,7 +247,10 @@ fn rearranged(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
         bad.leaf.movements.clone_from(&sibling.leaf.movements)
     });
     forge("other-account", "the path of another account with equal movements", &|bad| bad.path = payee.path.clone());
-    forge("other-block", "another block", &|bad| (bad.header, bad.log) = (later.header.clone(), later.log.clone()));
+    forge("other-block", "another block", &|bad| {
+        bad.header = later.header.clone();
+        bad.log = later.log.clone();
+    });
     forge("salt", "the salt of another leaf", &|bad| bad.path.salt = payee.path.salt);
     forge("short", "a path without the blinding hash", &|bad| _ = bad.path.siblings.pop());
     forge("root", "a dropped movement and a matching root", &|bad| {

@@ -77,7 +77,8 @@ impl Generator {
     }
 
     fn step(&mut self, originals: &mut Vec<Original>) -> Result<Step> {
-        let (hold, memo) = (recent(&mut self.random, &self.holds)?, self.memo());
+        let hold = recent(&mut self.random, &self.holds)?;
+        let memo = self.memo();
         // A block takes a millisecond.
         let timeout_ms = self.random.random_range(1..12);
         Ok(match self.random.random_range(0..24) {

@@ -80,7 +80,7 @@ fn forks(vectors: &mut Vectors) -> Result<()> {
         vectors.case(exit, why, &["receipt", &receipt, "--keys", KEYS]);
         let balance = vectors.file(&format!("{prefix}-balance.txt"), fork.balance("bob", size - 1, size)?);
         vectors.case(exit, why, &["balance", &balance, "--keys", KEYS]);
-        let lines = String::from_iter(fork.blocks.iter().map(|block| format!("{}\n", block_json(block))));
+        let lines: String = fork.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
         let chain = vectors.file(&format!("{prefix}-chain.jsonl"), lines);
         vectors.case(exit, why, &["export", &chain, "--checkpoint", &checkpoint, "--keys", KEYS]);
     }

@@ -20,7 +20,8 @@ fn request(id: &str, operation: Operation) -> Result<Request> {
 }
 
 fn leg(from: &str, to: &str, amount: u64, memo: &str) -> Result<Leg> {
-    let (from, to) = (Account::parse(from)?, Account::parse(to)?);
+    let from = Account::parse(from)?;
+    let to = Account::parse(to)?;
     Ok(Leg { from, to, amount: Amount::new(amount)?.into(), memo: memo.to_owned() })
 }
 

@@ -72,10 +72,14 @@ impl Script {
     }
 
     pub(super) fn transaction(&self, id: &str, steps: Vec<Result<Step>>) -> Result<Request> {
-        let originals = Vec::from_iter(steps.iter().flatten().filter_map(|step| match step {
-            Step::Refund { request, .. } => self.find(request.as_str()),
-            _ => None,
-        }));
+        let originals: Vec<_> = steps
+            .iter()
+            .flatten()
+            .filter_map(|step| match step {
+                Step::Refund { request, .. } => self.find(request.as_str()),
+                _ => None,
+            })
+            .collect();
         transaction(id, steps, &originals)
     }
 
@@ -99,7 +103,7 @@ impl Script {
 fn onboarding(script: &mut Script) -> Result<()> {
     let funds = [transfer("world:EUR", "promo", "10.00 EUR"), transfer("world:EUR", "cash", "50.00 EUR")];
     let steps = [open("promo", 0), open("cash", 1_000), open("gone", 0)].into_iter().chain(funds);
-    script.run("onboard", "committed", Vec::from_iter(steps))?;
+    script.run("onboard", "committed", steps.collect::<Vec<_>>())?;
     script.run("open-twice", "account_exists", [open("undone", 0), open("cash", 0)])?;
     let pounds = Step::Open { account: account("pounds")?, asset: Asset::new("GBP", 2)?, overdraft: 0 };
     script.run("open-pounds", "unknown_asset", [Ok(pounds)])?;
@@ -242,9 +246,9 @@ fn covered_captures(script: &mut Script) -> Result<()> {
 
 pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
     let mut script = Script::new()?;
-    [onboarding, draws, holds, sweeps_and_chargebacks, covered_captures]
-        .iter()
-        .try_for_each(|part| part(&mut script))?;
+    for part in &[onboarding, draws, holds, sweeps_and_chargebacks, covered_captures] {
+        part(&mut script)?;
+    }
     vectors.file(KEYS, script.ledger.keys()?);
     let chain = vectors.file("wallet-chain.jsonl", export(&script.ledger.blocks));
     vectors.case(0, "draws, adjustable holds, forced and open steps, annotations and limits", &["export", &chain]);
@@ -263,7 +267,11 @@ fn receipts(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
         let name = vectors.file(&format!("wallet-receipt-{id}.txt"), receipt);
         let detached = detached.map(|request| vectors.file(&format!("wallet-request-{id}.json"), request));
         let detached = detached.iter().flat_map(|file| ["--request", file]);
-        vectors.case(0, "a receipt", &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(detached)));
+        vectors.case(
+            0,
+            "a receipt",
+            &["receipt", &name, "--keys", KEYS].into_iter().chain(detached).collect::<Vec<_>>(),
+        );
     }
     let newer = ledger.receipt_of("buy")?.0.replacen(r#""op":"draw""#, r#""op":"future""#, 1);
     let newer = vectors.file("newer-receipt-step.txt", newer);
@@ -274,7 +282,8 @@ fn receipts(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
 fn altered_receipts(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
     let limit = r#""limit":[{"amount":"45.00","asset":"EUR"}],"#;
     let both = [r#"{"amount":"99.00","asset":"EUR"}"#, r#"{"amount":"5.00","asset":"USD"}"#];
-    let (sorted, unsorted) = (format!("{},{}", both[0], both[1]), format!("{},{}", both[1], both[0]));
+    let sorted = format!("{},{}", both[0], both[1]);
+    let unsorted = format!("{},{}", both[1], both[0]);
     // Those after the first six would give the bytes of the genuine entry to a lenient reader.
     for (name, why, id, old, new) in [
         ("share", "an altered share of a draw", "buy", r#""amount":"10.00""#, r#""amount":"11.00""#),

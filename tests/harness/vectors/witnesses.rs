@@ -10,14 +10,18 @@ pub(super) fn all(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
     let second = SignerKey::new("witness.example/w2", KeyKind::Witness, &[10; 32])?;
     let third = SignerKey::new("witness.example/w3", KeyKind::Witness, &[11; 32])?;
     let listed = format!("{}{}\n{}\n", ledger.keys_with_witness()?, second.verifier(), third.verifier());
-    let (none, mut one) = (ledger.receipt(1, 0, 9), ledger.receipt(1, 0, 9));
+    let none = ledger.receipt(1, 0, 9);
+    let mut one = ledger.receipt(1, 0, 9);
     one.log.checkpoint.sign(&third, WITNESS_TIME_S);
-    let (mut two, mut twice, mut all) = (one.clone(), one.clone(), one.clone());
+    let mut two = one.clone();
+    let mut twice = one.clone();
+    let mut all = one.clone();
     two.log.checkpoint.sign(&ledger.witness, WITNESS_TIME_S);
     twice.log.checkpoint.sign(&third, WITNESS_TIME_S + 1);
     all.log.checkpoint.sign(&ledger.witness, WITNESS_TIME_S);
     all.log.checkpoint.sign(&second, WITNESS_TIME_S);
-    let (mut forged, mut minority) = (all.clone(), all.clone());
+    let mut forged = all.clone();
+    let mut minority = all.clone();
     forged.log.checkpoint.signatures[4].signature[7] ^= 1;
     minority.log.checkpoint.signatures.remove(0);
 

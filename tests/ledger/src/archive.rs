@@ -17,10 +17,11 @@ pub(super) fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
 
 /// Restores a state as a restart does: from a snapshot after the first `archived` blocks, and a replay of the rest.
 pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
-    let (genesis, archive) = (genesis().block().unwrap(), replayed(&blocks[..archived]).unwrap());
+    let genesis = genesis().block().unwrap();
+    let archive = replayed(&blocks[..archived]).unwrap();
     let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
-    let changes =
-        Vec::from_iter(blocks[..archived].iter().map(|block| replay.apply(block, Fetched::none()).unwrap().changes));
+    let changes: Vec<_> =
+        blocks[..archived].iter().map(|block| replay.apply(block, Fetched::none()).unwrap().changes).collect();
     replay.evict();
     let mut bytes = Vec::new();
     replay.write_snapshot(|piece| std::io::Write::write_all(&mut bytes, piece)).unwrap();
@@ -59,7 +60,8 @@ fn rent() -> Operation {
 
 /// A partly refunded payment, a posted hold, an open one, a value and a voter change.
 fn sample_chain() -> (State, Vec<Block>) {
-    let (mut state, (name, key)) = (fresh(), member("n4", 4));
+    let mut state = fresh();
+    let (name, key) = member("n4", 4);
     let batches = [
         vec![request("rent", rent()), request("done", pending("alice", "bob", 5, 99))],
         vec![request("back", refund("rent", rent(), 6)), request("post", post("done", 0))],
@@ -104,7 +106,8 @@ fn lookup_covers_only_its_own_requests_until_the_next_eviction() {
     state.evict(3);
     let batch = [request("late", rent()), request("other", void("done"))];
     let fetched = fetch(&archive, state.lookup(batch.iter()));
-    assert!(state.is_covered(&fetched, batch.iter()) && state.is_covered(&fetched, batch[1..].iter()));
+    assert!(state.is_covered(&fetched, batch.iter()));
+    assert!(state.is_covered(&fetched, batch[1..].iter()));
     assert!(!state.is_covered(&fetched, [request("unasked", rent())].iter()));
     assert!(!state.is_covered(&fetch(&archive, vec![batch[1].id.clone()]), batch[1..].iter()), "the hold is missing");
 
@@ -138,9 +141,12 @@ fn refund_total_stays_in_memory_until_its_last_change_is_archived() {
 
 #[test]
 fn snapshot_restores_the_state_and_a_corrupt_one_is_refused() {
-    let ((full, blocks), genesis) = (sample_chain(), genesis().block().unwrap());
+    let (full, blocks) = sample_chain();
+    let genesis = genesis().block().unwrap();
     let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
-    blocks.iter().for_each(|block| drop(replay.push(block).unwrap()));
+    for block in &blocks {
+        drop(replay.push(block).unwrap());
+    }
     replay.evict();
     let mut bytes = Vec::new();
     let collect = |piece: &[u8]| {
@@ -160,7 +166,8 @@ fn snapshot_restores_the_state_and_a_corrupt_one_is_refused() {
     };
     let state = restore(3, &bytes, &evicted).unwrap();
     assert_eq!((state.tip(), state.log(), state.members()), (full.tip(), full.log(), full.members()));
-    assert!(state.accounts().eq(full.accounts()) && state.values().eq(full.values()));
+    assert!(state.accounts().eq(full.accounts()));
+    assert!(state.values().eq(full.values()));
     assert!(state.pendings().open().eq(full.pendings().open()));
     assert_eq!((state.archived(), state.pendings().held(&account("alice"))), (Some(3), 7));
 
@@ -172,7 +179,8 @@ fn snapshot_restores_the_state_and_a_corrupt_one_is_refused() {
         flipped[position] ^= 1 << (position % 8);
         // The state root covers neither the log tree's peaks nor the earlier voters: the file's checksum does.
         if let Ok(state) = restore(3, &flipped, &evicted) {
-            assert!(state.accounts().eq(full.accounts()) && state.values().eq(full.values()), "byte {position}");
+            assert!(state.accounts().eq(full.accounts()), "byte {position}");
+            assert!(state.values().eq(full.values()), "byte {position}");
             assert!(state.pendings().open().eq(full.pendings().open()), "byte {position}");
         }
     }

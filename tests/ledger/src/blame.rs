@@ -22,16 +22,20 @@ fn refusal_names_its_leg_and_account_as_the_block_had_left_them() {
         (Operation::Reverse { original, amount: None, memo: String::new() }, Some((Some(1), "carol", None))),
         (post("r1", 31), None),
     ];
-    let batch =
-        Vec::from_iter((0..).zip(&cases).map(|(at, (operation, _))| request(&format!("r{at}"), operation.clone())));
-    let (before, mut state) = (fresh(), fresh());
+    let batch: Vec<_> =
+        (0..).zip(&cases).map(|(at, (operation, _))| request(&format!("r{at}"), operation.clone())).collect();
+    let before = fresh();
+    let mut state = fresh();
     let blames = before.execute(&batch, 2_000).blames;
     let summary =
         |blame: &Blame| (blame.leg, blame.account.clone(), blame.funds.map(|(state, held)| (state.balance, held)));
     let expected = (0..)
         .zip(cases)
         .filter_map(|(index, (_, blame))| blame.map(|(leg, name, funds)| (index, (leg, account(name), funds))));
-    assert_eq!(Vec::from_iter(blames.iter().map(|(index, blame)| (*index, summary(blame)))), Vec::from_iter(expected));
+    assert_eq!(
+        blames.iter().map(|(index, blame)| (*index, summary(blame))).collect::<Vec<_>>(),
+        expected.collect::<Vec<_>>()
+    );
 
     let (block, _) = push(&mut state, batch);
     assert_eq!(before.blames(&block, Fetched::none()), blames);

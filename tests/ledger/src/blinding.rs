@@ -77,9 +77,11 @@ fn guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3() {
 fn guessing_a_fee_from_a_movement_receipt_takes_the_salt_of_its_leaf() {
     let mut chain = chain();
     chain.steps([pay("alice", "shop", 30)]);
-    let ((_, without_fee), (_, earlier)) = (proof(&chain, "alice"), proof(&chain, "shop"));
+    let (_, without_fee) = proof(&chain, "alice");
+    let (_, earlier) = proof(&chain, "shop");
     chain.steps([pay("alice", "shop", 30), pay("shop", "bob", 7)]);
-    let ((_, own), (mut guess, hidden)) = (proof(&chain, "alice"), proof(&chain, "bob"));
+    let (_, own) = proof(&chain, "alice");
+    let (mut guess, hidden) = proof(&chain, "bob");
     // She knows all about the neighbouring leaf but its amount.
     let mut guess_fee = |salts: &[Salt]| {
         (1..100).find(|fee| {
@@ -118,7 +120,8 @@ fn leaf_gets_a_new_salt_exactly_when_its_value_changes() {
 #[test]
 fn backfill_blinds_every_old_leaf_and_drops_finished_holds() {
     let (mut state, mut blocks) = large_ledger();
-    let (first, mut evicting) = (blocks.len(), state.clone());
+    let first = blocks.len();
+    let mut evicting = state.clone();
     while state.needs_backfill() {
         let n = blocks.len();
         let held = pending("world", "bob", 2, 1_000_000);
@@ -142,10 +145,13 @@ fn backfill_blinds_every_old_leaf_and_drops_finished_holds() {
             assert_eq!(restored.account_salt(&account("c500")), state.account_salt(&account("c500")));
         }
     }
-    assert_eq!(Vec::from_iter(blocks[first..].iter().map(Block::is_state_blinded)), [false, false, true]);
+    assert_eq!(blocks[first..].iter().map(Block::is_state_blinded).collect::<Vec<_>>(), [false, false, true]);
     let mut books = Books::default();
-    [genesis().block().unwrap()].iter().chain(&blocks).for_each(|block| books.apply(block));
-    let (tree, refunds) = (books.tree(), BACKFILL_PER_BLOCK / 2);
+    for block in [genesis().block().unwrap()].iter().chain(&blocks) {
+        books.apply(block);
+    }
+    let tree = books.tree();
+    let refunds = BACKFILL_PER_BLOCK / 2;
     let leaves = tree.leaves_from(&[], &Hash::ZERO, usize::MAX);
     assert_eq!(tree.root(), state.tip().state_root);
     assert!(leaves.iter().all(|leaf| leaf.kind == LeafKind::Blinded));
@@ -182,7 +188,8 @@ fn changed_seed_or_cursor_is_rejected() {
     let (block, _) = push(&mut before.clone(), Vec::new());
     let blinding = block.blinding.unwrap();
     let mined = |header: Header| Header { nonce: pow::mine(&header, 0, 1 << 20).unwrap(), ..header };
-    let (seed, cursor) = (Blinding { seed: Seed([0; 16]), ..blinding }, Blinding { cursor: None, ..blinding });
+    let seed = Blinding { seed: Seed([0; 16]), ..blinding };
+    let cursor = Blinding { cursor: None, ..blinding };
     for changed in [seed, cursor] {
         let unbound = Block { blinding: Some(changed), ..block.clone() };
         assert_eq!(before.read_block(&unbound.encode()), Err(Violation::Blinding));
@@ -204,7 +211,9 @@ proptest! {
         batches in prop::collection::vec(prop::collection::vec(any_operation(), 1..8), 2..10),
         raised_after in 0_usize..5,
     ) {
-        let (mut plain, mut blinded, mut blocks) = (fresh(), fresh(), Vec::new());
+        let mut plain = fresh();
+        let mut blinded = fresh();
+        let mut blocks = Vec::new();
         let mut ids = 0..;
         for (number, operations) in batches.into_iter().enumerate() {
             let time_ms = 2_000 + 15 * number as u64;
@@ -212,7 +221,7 @@ proptest! {
                 push_at(&mut plain, time_ms, raise(2));
                 blocks.push(push_at(&mut blinded, time_ms, raise(3)).0);
             }
-            let batch = Vec::from_iter(operations.into_iter().zip(&mut ids).map(|(it, n)| request(&format!("id{n}"), it)));
+            let batch: Vec<_> = operations.into_iter().zip(&mut ids).map(|(it, n)| request(&format!("id{n}"), it)).collect();
             let (block, decisions) = push_at(&mut blinded, time_ms, batch.clone());
             prop_assert_eq!(decisions, push_at(&mut plain, time_ms, batch).1);
             prop_assert_eq!(block.blinding.is_some(), number >= raised_after);
@@ -222,9 +231,10 @@ proptest! {
         assert_same(&replayed(&blocks).unwrap(), &blinded);
         prop_assert_eq!(restored(&blocks, blocks.len() / 2).tip().clone(), blinded.tip().clone());
         // A follower that checks all blocks before it commits any.
-        let (follower, mut checked) = (fresh(), Vec::<Executed>::new());
+        let follower = fresh();
+        let mut checked = Vec::<Executed>::new();
         for block in &blocks {
-            let under = Vec::from_iter(blocks.iter().map(|block| &block.header).zip(&checked));
+            let under: Vec<_> = blocks.iter().map(|block| &block.header).zip(&checked).collect();
             let executed = follower.check_after(&under, block).unwrap();
             checked.push(executed);
         }

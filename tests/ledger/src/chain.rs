@@ -70,7 +70,8 @@ fn sample_genesis_file_is_valid() {
     let (state, _) = State::new(&sample.block().unwrap()).unwrap();
     assert_eq!((state.account_count(), state.members().voters().count(), state.difficulty()), (0, 3, 8));
     for (from, to) in [("difficulty = 8", "dificulty = 8"), ("n2 = \"00", "n2 = \"0")] {
-        assert!(text.contains(from) && toml::from_str::<Genesis>(&text.replace(from, to)).is_err(), "{to}");
+        assert!(text.contains(from), "{to}");
+        assert!(toml::from_str::<Genesis>(&text.replace(from, to)).is_err(), "{to}");
     }
     let missing = text.replace("salt = ", "# ");
     assert!(toml::from_str::<Genesis>(&missing).unwrap_err().to_string().contains("salt"));
@@ -135,7 +136,10 @@ fn block_0_must_match_a_genesis_file() {
 /// True for the header bytes that the leader chooses freely. If the hash still meets the difficulty, changing one gives
 /// another valid block, but not the one that the next block extends.
 fn is_free(position: usize) -> bool {
-    let (term, proposer, time, nonce) = (76..84, 84..87, 87..95, 164..172);
+    let term = 76..84;
+    let proposer = 84..87;
+    let time = 87..95;
+    let nonce = 164..172;
     term.contains(&position) || proposer.contains(&position) || time.contains(&position) || nonce.contains(&position)
 }
 
@@ -398,7 +402,8 @@ fn blocks_are_checked_on_top_of_uncommitted_blocks() {
         behind.commit(executed, &header).unwrap();
     }
     assert_eq!(behind.tip(), ahead.tip());
-    assert!(behind.accounts().eq(ahead.accounts()) && behind.ids() == ahead.ids());
+    assert!(behind.accounts().eq(ahead.accounts()));
+    assert!(behind.ids() == ahead.ids());
     assert_eq!(
         behind.execute(vec![request("c", open("erin"))], 2_000).state_root,
         ahead.execute(vec![request("c", open("erin"))], 2_000).state_root

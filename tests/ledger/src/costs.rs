@@ -18,7 +18,8 @@ fn holds(size: u8, end: fn(RequestId) -> Step, last: [Step; 2]) -> Vec<Step> {
 #[track_caller]
 fn assert_linear(steps: impl Fn(u8) -> (Vec<Step>, Vec<Step>)) {
     let [small, large] = [16, 128].map(|size| {
-        let (mut chain, (payment, refunds)) = (Chain::new(), steps(size));
+        let mut chain = Chain::new();
+        let (payment, refunds) = steps(size);
         chain.verbs([credit("alice", 1_000)]);
         counts::take_visited();
         for (name, steps) in [
@@ -35,7 +36,8 @@ fn assert_linear(steps: impl Fn(u8) -> (Vec<Step>, Vec<Step>)) {
         }
         counts::take_visited()
     });
-    assert!(small > 0 && large <= 9 * small, "8 times the size: {small} visits became {large}");
+    assert!(small > 0, "8 times the size: {small} visits became {large}");
+    assert!(large <= 9 * small, "8 times the size: {small} visits became {large}");
 }
 
 #[test]

@@ -8,12 +8,15 @@ use super::*;
 #[test]
 fn names_and_bounds() {
     for text in ["a", "A-z.0_9:", &"x".repeat(64)] {
-        assert!(Account::parse(text).is_ok() && RequestId::parse(text).is_ok());
+        assert!(Account::parse(text).is_ok());
+        assert!(RequestId::parse(text).is_ok());
     }
     for text in ["", " ", "a b", "ä", "a/b", "a,b", "a\n", "a\0", &"x".repeat(65)] {
-        assert!(Account::parse(text).is_err() && RequestId::parse(text).is_err(), "{text:?}");
+        assert!(Account::parse(text).is_err(), "{text:?}");
+        assert!(RequestId::parse(text).is_err(), "{text:?}");
     }
-    assert!(NodeName::parse("a:b").is_err() && NodeName::parse(&"x".repeat(33)).is_err());
+    assert!(NodeName::parse("a:b").is_err());
+    assert!(NodeName::parse(&"x".repeat(33)).is_err());
     let id = || RequestId::parse("x").unwrap();
     let memo = |length| Operation::Transfer {
         from: account("a"),
@@ -21,7 +24,8 @@ fn names_and_bounds() {
         amount: amount(1),
         memo: "m".repeat(length),
     };
-    assert!(Request::new(id(), memo(256)).is_ok() && Request::new(id(), memo(257)).is_err());
+    assert!(Request::new(id(), memo(256)).is_ok());
+    assert!(Request::new(id(), memo(257)).is_err());
     let put = |key: usize, value: usize| Operation::Put { key: vec![1; key], value: vec![2; value] };
     for (key, value, is_valid) in
         [(1, 0, true), (256, 65_536, true), (0, 1, false), (257, 1, false), (1, 65_537, false)]
@@ -39,7 +43,9 @@ fn golden_bytes() {
     assert_eq!(bytes("r3", credit("bob", 1)), "03027233000000000003626f62000000000000000000010000");
     assert_eq!(bytes("r4", debit("bob", 1)), "04027234000000000003626f62000000000000000000010000");
     // With a memo, and a post with one.
-    let (account, amount, memo) = (account("bob"), amount(1), "rent".to_owned());
+    let account = account("bob");
+    let amount = amount(1);
+    let memo = "rent".to_owned();
     let paid_in = Operation::Credit { account, amount, memo: memo.clone() };
     assert_eq!(bytes("r3", paid_in), "03027233000000000003626f6200000000000000000001000472656e74");
     let posted = Operation::Post { pending: RequestId::parse("p").unwrap(), amount: None, memo };
@@ -125,7 +131,8 @@ const WITH_ASSETS: [&str; 9] = [
 
 #[test]
 fn golden_bytes_with_assets() {
-    let (eur, shop) = (Asset::new("EUR", 2).unwrap(), account("shop"));
+    let eur = Asset::new("EUR", 2).unwrap();
+    let shop = account("shop");
     let of = |units| Money { amount: Amount::new(units).unwrap(), asset: eur };
     let by_kim = |request: Request| request.by(Some(Author::parse("kim").unwrap()));
     let paid = Operation::Transfer { from: account("alice"), to: shop.clone(), amount: of(1_250), memo: "rent".into() };
@@ -183,14 +190,16 @@ fn request_decode_errors_name_the_cause() {
         Request::decode(&changed).unwrap_err().to_string()
     };
     assert_eq!(Request::decode(&[]).unwrap_err().to_string(), "unexpected end of data while reading verb");
-    assert!(change(0, 0).contains("verb") && change(0, 127).contains("verb"));
+    assert!(change(0, 0).contains("verb"));
+    assert!(change(0, 127).contains("verb"));
     assert!(change(1, 0).contains("id"));
     assert!(change(2, b' ').contains("id: a request id must not contain ' '"), "{}", change(2, b' '));
     assert!(change(4, 1).contains("author: an author name must not contain"), "{}", change(4, 1));
     assert!(change(8, 1).contains("date: 1 is not a date"), "{}", change(8, 1));
     assert!(change(10, 0xff).contains("from: not UTF-8"), "{}", change(10, 0xff));
     assert!(change(20, 2).contains("asset: \"\" is not a valid asset code"), "{}", change(20, 2));
-    assert!(change(21, 0x80).contains("amount") && change(21, 0x80).contains("too large"));
+    assert!(change(21, 0x80).contains("amount"));
+    assert!(change(21, 0x80).contains("too large"));
     assert!(change(29, 0xff).contains("memo: 65284 bytes; at most 256"), "{}", change(29, 0xff));
     assert!(change(31, 0xff).contains("memo: not UTF-8"));
     let mut zero = transfer.clone();

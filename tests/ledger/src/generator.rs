@@ -21,7 +21,8 @@ pub(super) struct Generator {
 
 impl Generator {
     pub fn new(seed: u64, state: &State) -> Self {
-        let (level, model) = (state.level(), Model::of(state));
+        let level = state.level();
+        let model = Model::of(state);
         Self { seed, level, model, sent: Vec::new(), payments: Vec::new(), holds: Vec::new() }
     }
 
@@ -35,7 +36,8 @@ impl Generator {
         let own = format!("r{}", self.sent.len());
         loop {
             let holds = self.holds.len();
-            let (date, pairs) = (days().nth(self.below(20)), self.below(2));
+            let date = days().nth(self.below(20));
+            let pairs = self.below(2);
             let metadata = Metadata::new((0..pairs).map(|_| ("order", own.clone()))).unwrap();
             let made = self.operation(&own).map(|operation| Request::new(id(&own), operation)?.dated(date));
             if let Some(Ok(request)) = made {
@@ -59,7 +61,8 @@ impl Generator {
         if self.sent.is_empty() {
             return open_step("carol", 15).operation();
         }
-        let (Leg { from, to, amount, memo }, day) = (self.leg(), days().nth(self.below(5))?);
+        let Leg { from, to, amount, memo } = self.leg();
+        let day = days().nth(self.below(5))?;
         Some(match self.below(if self.level >= WALLET_LEVEL { 70 } else { 44 }) {
             0 | 45 => Operation::Freeze { account: from },
             1..5 => Operation::Unfreeze { account: from },
@@ -69,7 +72,8 @@ impl Generator {
             9..12 => Operation::Linked { legs: vec![self.leg(), self.leg()] },
             12..14 => {
                 self.holds.push(own.into());
-                let (timeout_ms, four_eyes) = (self.units(200), self.below(5) == 0);
+                let timeout_ms = self.units(200);
+                let four_eyes = self.below(5) == 0;
                 Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
             }
             14..16 | 46..49 => post(&self.recent_hold(), self.part()),
@@ -94,7 +98,9 @@ impl Generator {
             0..2 | 12..14 => {
                 let name = if self.below(8) == 0 { self.recent_hold() } else { format!("{own}.{}", self.holds.len()) };
                 self.holds.push(name.clone());
-                let (leg, timeout_ms, four_eyes) = (self.leg(), self.units(200), self.below(6) == 0);
+                let leg = self.leg();
+                let timeout_ms = self.units(200);
+                let four_eyes = self.below(6) == 0;
                 Step::Hold { id: id(&name), leg, timeout_ms, four_eyes }
             }
             2..4 => post_step(&self.recent_hold(), self.part()),
@@ -104,9 +110,11 @@ impl Generator {
             14 => forced(self.refund(originals)),
             15 => Step::ForcedTransfer(self.leg()),
             16..20 => {
-                let (to, first, sources) = (self.name(), self.below(4), self.units(3) as usize);
+                let to = self.name();
+                let first = self.below(4);
+                let sources = self.units(3) as usize;
                 let names = (first..first + 4).map(|at| account(NAMES[at % 4]));
-                let mut from = Vec::from_iter(names.filter(|name| *name != to).take(sources));
+                let mut from: Vec<_> = names.filter(|name| *name != to).take(sources).collect();
                 let amount = (self.below(3) > 0).then(|| amount(self.units(70)));
                 let last = from.last().cloned().filter(|_| amount.is_some());
                 from.retain(|name| !name.is_world() || Some(name) == last.as_ref());

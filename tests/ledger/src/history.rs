@@ -20,7 +20,8 @@ proptest! {
     #[test]
     fn books_match_the_executed_state(batches in prop::collection::vec(prop::collection::vec(operation(), 1..6), 1..6)) {
         let block = genesis().block().unwrap();
-        let (mut state, mut books) = (fresh(), Books::default());
+        let mut state = fresh();
+        let mut books = Books::default();
         books.apply(&block);
         let mut number = 0;
         let mut last = block;

@@ -33,7 +33,7 @@ fn hold_is_raised_and_captured_in_parts() {
 fn partial_capture_of_all_that_is_held_ends_the_hold() {
     let mut chain = hotel();
     chain.named("both", [post_part("stay", 60), post_part("stay", 40)]);
-    let kinds = Vec::from_iter(chain.last().lines(&[]).iter().map(|line| line.kind));
+    let kinds: Vec<_> = chain.last().lines(&[]).iter().map(|line| line.kind).collect();
     assert_eq!((kinds, chain.hold("stay")), (vec![LineKind::PartialCapture, LineKind::Capture], ("posted", 0, 100)));
     assert_eq!(chain.state.pendings().get(&id("stay")).unwrap().ended_by, Some(id("both")));
     assert_eq!(chain.steps([refund("both", Some(1), 0)]), "shop>alice 40");
@@ -175,7 +175,8 @@ fn expiry_follows_the_adjusted_deadline() {
     for timeout_ms in [10, 500] {
         let mut chain = hotel();
         chain.time_ms += 50;
-        let (before, deadline_ms) = (chain.state.clone(), chain.time_ms + timeout_ms);
+        let before = chain.state.clone();
+        let deadline_ms = chain.time_ms + timeout_ms;
         let change = chain.transaction("change", [adjust("stay", 0, timeout_ms)]);
         assert_eq!(chain.send(change.clone()), "alice>shop 100");
         let uncommitted = before.execute([change], chain.time_ms);
@@ -189,7 +190,7 @@ fn expiry_follows_the_adjusted_deadline() {
         chain.time_ms = NOW_MS + 1_000;
         assert_eq!(chain.steps([adjust("stay", 0, 99)]), "pending_expired");
         let expired = chain.state.pendings().expired((0, None), chain.time_ms);
-        assert_eq!(Vec::from_iter(expired.map(|(_, hold)| hold.expires_ms)), [deadline_ms]);
+        assert_eq!(expired.map(|(_, hold)| hold.expires_ms).collect::<Vec<_>>(), [deadline_ms]);
     }
 }
 

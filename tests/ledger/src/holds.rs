@@ -432,7 +432,9 @@ impl Model {
             Operation::Post { pending, amount, .. } => {
                 let position = self.ended(pending.as_str())?;
                 let ModelHold { from, to, amount: all, .. } = &self.pendings[position];
-                let (from, to, moved) = (from.clone(), to.clone(), amount.map_or(*all, Balance::from));
+                let from = from.clone();
+                let to = to.clone();
+                let moved = amount.map_or(*all, Balance::from);
                 if moved > *all {
                     return Err("exceeds_pending");
                 }
@@ -441,7 +443,8 @@ impl Model {
                     self.pendings[position].status = "pending";
                     return Err(refusal);
                 }
-                (self.pendings[position].status, self.pendings[position].posted) = ("posted", moved);
+                self.pendings[position].status = "posted";
+                self.pendings[position].posted = moved;
                 Ok(())
             }
             Operation::Void { pending } => {
@@ -466,7 +469,8 @@ proptest! {
         books.apply(&genesis);
         let mut model = Model::default();
         model.balances.extend([("alice".into(), 60), ("bob".into(), 40), ("world".into(), -100)]);
-        let (mut time, mut number) = (2_000, 0);
+        let mut time = 2_000;
+        let mut number = 0;
         let mut made: Vec<Block> = Vec::new();
         for (passed, operations) in blocks {
             let before = time;

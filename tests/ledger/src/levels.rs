@@ -58,7 +58,8 @@ fn unknown_additions_are_reported_as_newer_not_corrupt() {
     assert!(State::new(&first).unwrap_err().is_newer());
 
     let (block, _) = push(&mut fresh(), vec![request("a", open("carol"))]);
-    let (bytes, verb) = (block.encode(), block.header.encode().len() + 8);
+    let bytes = block.encode();
+    let verb = block.header.encode().len() + 8;
     for (position, byte, is_newer) in
         [(3, 3, true), (3, 0, false), (verb, 200, true), (verb, 0, false), (bytes.len() - 1, 200, true)]
     {

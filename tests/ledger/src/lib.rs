@@ -117,7 +117,9 @@ fn leg(from: &str, to: &str, value: u64) -> Leg {
 }
 
 fn pending(from: &str, to: &str, value: u64, timeout_ms: u64) -> Operation {
-    let (from, to, amount) = (account(from), account(to), amount(value));
+    let from = account(from);
+    let to = account(to);
+    let amount = amount(value);
     Operation::Pending { from, to, amount, timeout_ms, memo: "hold".into(), four_eyes: false }
 }
 
@@ -164,7 +166,9 @@ fn push_at(state: &mut State, time_ms: u64, batch: Vec<Request>) -> (Block, Vec<
 /// Replays the genesis block and these blocks.
 fn replayed(blocks: &[Block]) -> Result<State, Violation> {
     let (mut replay, _) = Replay::new(&genesis().block().unwrap(), 7)?;
-    blocks.iter().try_for_each(|block| replay.push(block).map(drop))?;
+    for block in blocks {
+        replay.push(block).map(drop)?;
+    }
     replay.finish()
 }
 
@@ -172,7 +176,9 @@ fn replayed(blocks: &[Block]) -> Result<State, Violation> {
 fn assert_same(one: &State, other: &State) {
     assert_eq!((one.tip(), one.log(), one.pendings()), (other.tip(), other.log(), other.pendings()));
     assert_eq!(one.members(), other.members());
-    assert!(one.accounts().eq(other.accounts()) && one.values().eq(other.values()) && one.ids() == other.ids());
+    assert!(one.accounts().eq(other.accounts()));
+    assert!(one.values().eq(other.values()));
+    assert!(one.ids() == other.ids());
 }
 
 fn outcomes(decisions: &[Decision]) -> Vec<&'static str> {

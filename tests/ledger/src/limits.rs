@@ -49,5 +49,7 @@ fn limit_is_hashed_into_the_block_but_not_bound_to_the_id() {
     let executed = chain.state.execute(&forms, chain.time_ms);
     assert_eq!(outcomes(&executed.decisions), ["committed", "duplicate", "duplicate"]);
     let roots = forms.map(|form| chain.state.execute([form], chain.time_ms).transaction_root);
-    assert!(roots[0] == executed.transaction_root && roots[0] != roots[1] && roots[0] != roots[2]);
+    assert!(roots[0] == executed.transaction_root);
+    assert!(roots[0] != roots[1]);
+    assert!(roots[0] != roots[2]);
 }

@@ -92,7 +92,7 @@ fn refused_refund_of_a_linked_transfer_lists_its_legs_backwards_and_moves_nothin
         printed(&refund, &[]),
         [r#"0 Refund c>b 1 false "fee" p {"k": "v"}"#, r#"0 Refund b>a 3 false "price" p {"k": "v"}"#]
     );
-    assert_eq!(Vec::from_iter(refund.lines(&[]).iter().map(|line| line.refunded_step)), [Some(1), Some(0)]);
+    assert_eq!(refund.lines(&[]).iter().map(|line| line.refunded_step).collect::<Vec<_>>(), [Some(1), Some(0)]);
 }
 
 #[test]

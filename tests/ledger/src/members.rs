@@ -61,7 +61,9 @@ proptest! {
         batches in prop::collection::vec(prop::collection::vec(any_change(), 1..4), 1..12),
     ) {
         let block = genesis().block().unwrap();
-        let (mut state, mut books, mut blocks) = (fresh(), Books::default(), Vec::new());
+        let mut state = fresh();
+        let mut books = Books::default();
+        let mut blocks = Vec::new();
         let mut verifier = Verifier::new(&block.encode()).unwrap();
         books.apply(&block);
         for (number, batch) in batches.into_iter().enumerate() {

@@ -208,8 +208,9 @@ fn defined(leaves: &[Hash]) -> Hash {
 #[test]
 fn root_matches_the_definition() {
     let leaves = some_leaves(300);
-    (0..=leaves.len())
-        .for_each(|count| assert_eq!(root(&leaves[..count]), defined(&leaves[..count]), "{count} leaves"));
+    for count in 0..=leaves.len() {
+        assert_eq!(root(&leaves[..count]), defined(&leaves[..count]), "{count} leaves");
+    }
 }
 
 proptest! {

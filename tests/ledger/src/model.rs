@@ -75,7 +75,8 @@ impl Model {
     }
 
     pub fn begin(&mut self, time_ms: u64) {
-        (self.time_ms, self.moves) = (time_ms, Vec::new());
+        self.time_ms = time_ms;
+        self.moves = Vec::new();
         for hold in self.holds.values_mut().filter(|hold| hold.expires_ms <= time_ms) {
             hold.ended.get_or_insert("pending_expired");
         }
@@ -127,7 +128,8 @@ impl Model {
                 step,
                 Step::Post { amount: None, .. } | Step::Refund { amount: None, .. } | Step::Draw { amount: None, .. }
             );
-            let (before, is_in_whole) = (self.moves.len(), !matches!(step, Step::Hold { .. }));
+            let before = self.moves.len();
+            let is_in_whole = !matches!(step, Step::Hold { .. });
             let paid = self.step(request, number, step)?;
             parts.extend(paid.into_iter().map(|keys| Part { step: number, keys, is_in_whole }));
             if is_unstated {
@@ -175,7 +177,8 @@ impl Model {
 
     /// Returns the [`Part::keys`] of each part that the step adds to its payment.
     fn step(&mut self, request: &Request, number: u8, step: Step) -> Result<Vec<Vec<Key>>, Refused> {
-        let (key, is_forced) = ((request.id.clone(), number, 0), matches!(step, Step::ForcedTransfer(_)));
+        let key = (request.id.clone(), number, 0);
+        let is_forced = matches!(step, Step::ForcedTransfer(_));
         match step {
             Step::Transfer(Leg { from, to, amount, .. }) | Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
                 self.pay(&from, &to, units(amount), is_forced)?;
@@ -188,8 +191,11 @@ impl Model {
                 let key = (id.clone(), 0, 0);
                 self.left.insert(key.clone(), (from.clone(), to.clone(), 0));
                 self.parts.insert(id.clone(), vec![Part { step: 0, keys: vec![key.clone()], is_in_whole: true }]);
-                let (maker, expires_ms) = (request.by.clone().filter(|_| four_eyes), self.time_ms + timeout_ms);
-                let (amount, captures, covered) = (units(amount), Vec::new(), (0, 0));
+                let maker = request.by.clone().filter(|_| four_eyes);
+                let expires_ms = self.time_ms + timeout_ms;
+                let amount = units(amount);
+                let captures = Vec::new();
+                let covered = (0, 0);
                 let hold = Hold { from, to, maker, amount, captured: 0, expires_ms, ended: None, captures, covered };
                 self.holds.insert(id, hold);
                 return Ok(vec![vec![key]]);
@@ -283,7 +289,8 @@ impl Model {
         let mut owed = amount.map_or(most, units);
         ensure((1..=most).contains(&owed), "exceeds_original")?;
         for part in parts.iter().rev() {
-            let ((from, to, _), back) = (self.left[&part.keys[0]].clone(), self.remainder(part).min(owed));
+            let (from, to, _) = self.left[&part.keys[0]].clone();
+            let back = self.remainder(part).min(owed);
             if back > 0 {
                 self.pay(&to, &from, back, force)?;
                 match (self.covering(part).cloned(), &part.keys[..]) {
@@ -291,7 +298,9 @@ impl Model {
                     (None, [(id, ..)]) if self.holds.contains_key(id) => self.charge_captures(id, back),
                     _ => {}
                 }
-                part.keys.iter().for_each(|key| self.left.get_mut(key).unwrap().2 -= back);
+                for key in &part.keys {
+                    self.left.get_mut(key).unwrap().2 -= back;
+                }
                 owed -= back;
             }
         }
@@ -316,14 +325,18 @@ impl Model {
         if units > covered.1 {
             units -= covered.1;
             for (key, ahead) in &mut captures[..covered.0] {
-                (self.left.get_mut(key).unwrap().2, *ahead) = (0, 0);
+                self.left.get_mut(key).unwrap().2 = 0;
+                *ahead = 0;
             }
             *covered = (captures.len(), captures.iter().map(|(key, _)| self.left[key].2).sum());
         }
         covered.1 -= units;
         for (key, ahead) in captures {
-            let (passed, left) = (units.min(*ahead), &mut self.left.get_mut(key).unwrap().2);
-            (units, *ahead, *left) = (units - passed, *ahead - passed, left.saturating_sub(passed));
+            let passed = units.min(*ahead);
+            let left = &mut self.left.get_mut(key).unwrap().2;
+            units -= passed;
+            *ahead -= passed;
+            *left = left.saturating_sub(passed);
         }
     }
 

@@ -119,7 +119,8 @@ fn each_asset_has_one_world_from_its_first_block() {
         each(&mut state, vec![pay("world:"), pay("world"), open("world:")]),
         ["unknown_account", "committed", "unknown_asset"]
     );
-    let (mut state, gbp) = (two_currency_state(), Asset::new("GBP", 2).unwrap());
+    let mut state = two_currency_state();
+    let gbp = Asset::new("GBP", 2).unwrap();
     let credit = || Operation::Credit { account: account("new"), amount: of(gbp, 7), memo: String::new() };
     let open = Operation::Open { account: account("new"), asset: gbp, overdraft: 0 };
     let batch = [credit(), Operation::Asset(gbp), open, credit()];
@@ -253,7 +254,8 @@ fn partial_refunds_never_exceed_the_original() {
         refund(&undated, Some(of(eur(), 1))),
         refund(&refused, Some(of(eur(), 1))),
     ];
-    let (more, unknown) = ("exceeds_original", "unknown_request");
+    let more = "exceeds_original";
+    let unknown = "unknown_request";
     let done = "committed";
     assert_eq!(each(&mut state, steps), [more, done, more, done, more, unknown, unknown, unknown]);
     assert_eq!(state.balance(&account("alice")), Some(9_750));
@@ -363,9 +365,13 @@ fn value_date_is_at_most_a_year_ahead() {
 fn only_operations_that_move_money_have_a_value_date() {
     let day = Day::new(2026, 11, 30);
     let dated = |operation| request("x", operation).dated(day);
-    assert!(dated(transfer("a", "b", 1)).is_ok() && dated(post("p", 1)).is_ok());
-    assert!(dated(open("a")).is_err() && dated(pending("a", "b", 1, 1)).is_err() && dated(void("p")).is_err());
-    let (one, other) = (dated(transfer("a", "b", 1)).unwrap(), request("x", transfer("a", "b", 1)));
+    assert!(dated(transfer("a", "b", 1)).is_ok());
+    assert!(dated(post("p", 1)).is_ok());
+    assert!(dated(open("a")).is_err());
+    assert!(dated(pending("a", "b", 1, 1)).is_err());
+    assert!(dated(void("p")).is_err());
+    let one = dated(transfer("a", "b", 1)).unwrap();
+    let other = request("x", transfer("a", "b", 1));
     assert_ne!(one.digest(), other.digest(), "the digest covers the date");
 }
 
@@ -387,7 +393,8 @@ proptest! {
         let mut refunded = BTreeMap::<String, i128>::new();
         for (number, ((verb, one, other, units), author)) in steps.into_iter().enumerate() {
             let name = |at: u8| ["alice", "shop", "kim", "bob", "fees"][usize::from(at)];
-            let (from, to) = (name(one), name(other));
+            let from = name(one);
+            let to = name(other);
             let asset = state.account(&account(from)).map_or(if units % 2 == 0 { eur() } else { usd() }, |state| state.asset);
             let old = sent.get(units as usize % sent.len().max(1)).cloned();
             let operation = match (verb, old) {
@@ -429,7 +436,8 @@ proptest! {
                 _ => {}
             }
             for (name, now) in state.accounts().filter(|(name, _)| !name.is_world()) {
-                let (held, limit) = (state.pendings().held(name), limits.get(name.as_str()).copied());
+                let held = state.pendings().held(name);
+                let limit = limits.get(name.as_str()).copied();
                 let limit = limit.unwrap_or(if name.as_str() == "kim" { BALANCE_MAX } else { 0 });
                 // Beyond a lowered limit nothing more can be spent or held, but existing holds can still be posted.
                 let (was, was_held) = before.get(name).copied().unwrap_or_default();

@@ -12,7 +12,8 @@ pub(super) fn chain() -> Chain {
 
 /// An account's leaf in the last block, with its path to the header.
 pub(super) fn proof(chain: &Chain, name: &str) -> (MovementLeaf, MovementPath) {
-    let (block, holds) = (chain.blocks.last().unwrap(), chain.state.pendings());
+    let block = chain.blocks.last().unwrap();
+    let holds = chain.state.pendings();
     let hold = chain.last().request.operation.ended_hold_of_single_verb().and_then(|id| holds.get(id));
     let leaf = MovementLeaf::of(0, chain.last(), hold, Some(&account(name))).unwrap();
     let path = MovementTree::of(block, |id| holds.get(id)).path(&block.blinding.unwrap(), &leaf).unwrap();
@@ -23,7 +24,8 @@ pub(super) fn proof(chain: &Chain, name: &str) -> (MovementLeaf, MovementPath) {
 fn proven(chain: &Chain, name: &str) -> Vec<String> {
     let show = |MovementRecord { kind, is_forced, leg, hold, refunds, .. }: MovementRecord| {
         let ids = [("hold", hold), ("refunds", refunds)].map(|(word, id)| id.map(|id| format!(" {word} {id}")));
-        let (force, ids) = (if is_forced { "forced " } else { "" }, String::from_iter(ids.into_iter().flatten()));
+        let force = if is_forced { "forced " } else { "" };
+        let ids = ids.into_iter().flatten().collect::<String>();
         format!("{force}{kind:?} {}>{} {} '{}'{ids}", leg.from, leg.to, leg.amount, leg.memo)
     };
     proof(chain, name).0.movements.into_iter().map(show).collect()
@@ -69,8 +71,10 @@ fn follower_rejects_a_wrong_movement_root() {
     for mut chain in [Chain::new(), chain()] {
         let before = chain.state.clone();
         chain.steps([pay("alice", "shop", 30), pay("shop", "alice", 30)]);
-        let (block, mut one_way) = (chain.blocks.last().unwrap(), chain.blocks.last().unwrap().clone());
-        let (blinding, expected) = (block.blinding.unwrap(), block.movement_root());
+        let block = chain.blocks.last().unwrap();
+        let mut one_way = chain.blocks.last().unwrap().clone();
+        let blinding = block.blinding.unwrap();
+        let expected = block.movement_root();
         assert_eq!(Block::header_if_intact(&block.encode()).as_ref(), Some(&block.header));
         before.check(&before.read_block(&block.encode()).unwrap()).unwrap();
 
@@ -78,7 +82,7 @@ fn follower_rejects_a_wrong_movement_root() {
         transaction.steps.pop();
         let root_of = |block| MovementTree::of(block, |_| None).root(&blinding);
         let claims = [root_of(&one_way), root_of(block), Some(blinding.hash())];
-        let wrong = Vec::from_iter(claims.into_iter().filter(|claim| *claim != block.header.blinding_hash));
+        let wrong: Vec<_> = claims.into_iter().filter(|claim| *claim != block.header.blinding_hash).collect();
         assert_eq!(wrong.len(), 2);
         for blinding_hash in wrong {
             let forged = Block { header: Header { blinding_hash, ..block.header.clone() }, ..block.clone() };
@@ -86,8 +90,7 @@ fn follower_rejects_a_wrong_movement_root() {
         }
 
         let reseeded = Block { blinding: Some(Blinding { seed: Seed([0; 16]), ..blinding }), ..block.clone() };
-        assert!(
-            before.read_block(&reseeded.encode()).is_err() && Block::header_if_intact(&reseeded.encode()).is_none()
-        );
+        assert!(before.read_block(&reseeded.encode()).is_err());
+        assert!(Block::header_if_intact(&reseeded.encode()).is_none());
     }
 }

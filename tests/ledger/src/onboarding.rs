@@ -33,7 +33,8 @@ fn accounts_are_opened_and_funded_together_or_not_at_all() {
 fn annotation_needs_an_account_and_changes_no_state() {
     let mut chain = Chain::new();
     chain.verbs([Operation::Close { account: account("shop") }]);
-    let (root, metadata) = (chain.state.tip().state_root, Metadata::new([("tier", "gold")]).unwrap());
+    let root = chain.state.tip().state_root;
+    let metadata = Metadata::new([("tier", "gold")]).unwrap();
     let annotate = |name| {
         let request = request(name, Operation::Annotate { account: account(name) });
         chain.send(request.with_metadata(metadata.clone()).unwrap())

@@ -45,7 +45,7 @@ fn as_move(line: EntryLine<'_>) -> Move {
 #[test]
 fn ledger_agrees_with_the_model_however_its_state_is_reached() {
     // An eighth of the seeds would miss some of the outcomes below.
-    let seen = BTreeSet::from_iter((0..cases(120).max(30)).flat_map(|seed| compare(seed.into())));
+    let seen: BTreeSet<_> = (0..cases(120).max(30)).flat_map(|seed| compare(seed.into())).collect();
     let expected = [
         (
             "transaction",
@@ -65,22 +65,26 @@ fn ledger_agrees_with_the_model_however_its_state_is_reached() {
         ("refund total of an open hold", "evicted"),
     ];
     let cases = expected.iter().flat_map(|(what, outcomes)| outcomes.split(' ').map(|outcome| (*what, outcome)));
-    assert_eq!(Vec::from_iter(cases.filter(|case| !seen.contains(case))), [], "never seen");
+    assert_eq!(cases.filter(|case| !seen.contains(case)).collect::<Vec<_>>(), [], "never seen");
 }
 
 fn compare(seed: u64) -> Vec<Case> {
     let (mut leader, first) = finalized();
-    let (mut model, mut evictions) = (Model::of(&leader), Generator::new(!seed, &leader));
-    let (mut follower, mut archive) = (leader.clone(), leader.clone());
+    let mut model = Model::of(&leader);
+    let mut evictions = Generator::new(!seed, &leader);
+    let mut follower = leader.clone();
+    let mut archive = leader.clone();
     let (mut indexer, _) = Replay::new(&genesis().block().unwrap(), 7).unwrap();
     indexer.push(&first).unwrap();
-    let (mut blocks, mut seen, mut uncommitted) = (vec![first], Vec::new(), None::<(Header, Executed)>);
+    let mut blocks = vec![first];
+    let mut seen = Vec::new();
+    let mut uncommitted = None::<(Header, Executed)>;
     for (time_ms, batch) in batches(seed) {
         model.begin(time_ms);
-        let expected = Vec::from_iter(batch.iter().map(|request| model.execute(request)));
+        let expected: Vec<_> = batch.iter().map(|request| model.execute(request)).collect();
         let (block, decisions) = push_at(&mut leader, time_ms, batch.clone());
         assert_eq!(outcomes(&decisions), expected, "seed {seed}: {batch:#?}");
-        let moves = Vec::from_iter(block.entries.iter().flat_map(|entry| moved(entry, &leader)).map(as_move));
+        let moves: Vec<_> = block.entries.iter().flat_map(|entry| moved(entry, &leader)).map(as_move).collect();
         assert_eq!(moves, model.moves, "seed {seed}: {batch:#?}");
         assert_state_matches(&leader, &model, seed);
         seen.extend(block.entries.iter().flat_map(cases_of));
@@ -89,10 +93,11 @@ fn compare(seed: u64) -> Vec<Case> {
         // the changes without executing anything.
         let block = follower.read_block(&block.encode()).unwrap();
         let fetched = fetch(&archive, follower.lookup(batch.iter()));
-        let under = Vec::from_iter(uncommitted.iter().map(|(header, executed)| (header, executed)));
+        let under: Vec<_> = uncommitted.iter().map(|(header, executed)| (header, executed)).collect();
         let executed = follower.check_with(&fetched, &under, &block).unwrap();
         if let Some((header, executed)) = uncommitted.replace((block.header.clone(), executed)) {
-            let (delta, bytes) = (follower.commit(executed, &header).unwrap(), blocks.last().unwrap().encode());
+            let delta = follower.commit(executed, &header).unwrap();
+            let bytes = blocks.last().unwrap().encode();
             let changes = indexer.accept(&Outline::read(&bytes).unwrap(), delta).unwrap();
             indexer.adopt(&header, changes);
         }
@@ -120,7 +125,7 @@ fn assert_state_matches(state: &State, model: &Model, seed: u64) {
     let found = found.map(|(id, hold)| (id, hold.is_open(), units(hold.amount), hold.posted, hold.expires_ms));
     let expected = model.holds.iter();
     let expected = expected.map(|(id, hold)| (id, hold.ended.is_none(), hold.amount, hold.captured, hold.expires_ms));
-    assert_eq!(Vec::from_iter(found), Vec::from_iter(expected), "seed {seed}");
+    assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>(), "seed {seed}");
 }
 
 /// An entry's verb, and the steps that committed or the one that was refused.
@@ -138,7 +143,8 @@ fn cases_of(entry: &Entry) -> Vec<Case> {
 fn every_request_keeps_the_rules_of_money() {
     let mut refunded = BTreeSet::new();
     for seed in (0..cases(60)).map(|seed| 1_000 + u64::from(seed)) {
-        let (mut state, mut audit) = (finalized().0, RefundAudit::default());
+        let mut state = finalized().0;
+        let mut audit = RefundAudit::default();
         for (time_ms, batch) in batches(seed) {
             // Holds expire in a block of their own, so that the next one has nothing but its request.
             push_at(&mut state, time_ms, Vec::new());
@@ -147,7 +153,9 @@ fn every_request_keeps_the_rules_of_money() {
                 let (block, _) = push_at(&mut state, time_ms, vec![request]);
                 let lines = moved(&block.entries[0], &state);
                 assert_keeps_the_rules(&before, &block.entries[0], &lines, &state);
-                lines.iter().for_each(|line| refunded.extend(audit.book(&block.entries[0].request.id, line)));
+                for line in &lines {
+                    refunded.extend(audit.book(&block.entries[0].request.id, line));
+                }
             }
         }
     }
@@ -164,7 +172,9 @@ fn assert_keeps_the_rules(before: &State, entry: &Entry, lines: &[EntryLine<'_>]
     }
     assert_eq!(after.accounts().map(|(_, state)| state.balance).sum::<Balance>(), 0);
     for (name, now) in after.accounts() {
-        let (mut received, mut forced, mut spent): (Balance, Balance, Balance) = (0, 0, 0);
+        let mut received: Balance = 0;
+        let mut forced: Balance = 0;
+        let mut spent: Balance = 0;
         for line in lines {
             match line.accounts().map(|account| account == name) {
                 [true, _] if line.is_forced => forced += Balance::from(line.amount),
@@ -177,7 +187,8 @@ fn assert_keeps_the_rules(before: &State, entry: &Entry, lines: &[EntryLine<'_>]
         assert_eq!(now.balance, was + received - forced - spent, "the lines explain {name}: {entry:?}");
 
         // Debt beyond the limit grows only by force.
-        let (was_free, is_free) = (was - before.pendings().held(name), now.balance - after.pendings().held(name));
+        let was_free = was - before.pendings().held(name);
+        let is_free = now.balance - after.pendings().held(name);
         let floor = was_free.min(-Balance::from(now.overdraft())) - forced;
         assert!(name.is_world() || is_free >= floor, "{name} is overdrawn: {entry:?}");
         assert!(!before.is_frozen(name) || spent == 0, "{name} is frozen: {entry:?}");
@@ -207,12 +218,16 @@ impl RefundAudit {
         let amount = units(line.amount);
         let of_hold = line.hold.map(|hold| self.holds.entry(hold.clone()).or_default());
         let Some(payment) = line.refunds else {
-            of_hold.into_iter().for_each(|left| *left += amount);
+            if let Some(left) = of_hold {
+                *left += amount;
+            }
             let (_, payers) = self.steps.entry((id.clone(), line.step)).or_insert((line.kind, Vec::new()));
             payers.push((line.from.clone().into_owned(), amount));
             return None;
         };
-        of_hold.into_iter().for_each(|left| *left = left.checked_sub(amount).expect("at most what the hold captured"));
+        if let Some(left) = of_hold {
+            *left = left.checked_sub(amount).expect("at most what the hold captured");
+        }
         let Some((kind, payers)) = self.steps.get_mut(&(payment.clone(), line.refunded_step.unwrap_or(0))) else {
             assert!(line.hold.is_some(), "it refunds nothing that was paid: {line:?}");
             return None;

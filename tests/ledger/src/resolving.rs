@@ -13,7 +13,8 @@ fn colliding_names() -> (String, String) {
 
 /// Executes each batch on top of up to `depth` uncommitted ones, and commits them all.
 fn pipelined(state: &mut State, depth: usize, batches: &[Vec<Request>]) -> Vec<(Block, Vec<Decision>)> {
-    let (mut waiting, mut blocks) = (VecDeque::<(Header, Executed)>::new(), Vec::new());
+    let mut waiting = VecDeque::<(Header, Executed)>::new();
+    let mut blocks = Vec::new();
     for batch in batches {
         let parents: Vec<_> = waiting.iter().map(|(header, executed)| (header, executed)).collect();
         let executed = state.execute_after(Fetched::none(), &parents, batch, 2_000);
@@ -26,7 +27,9 @@ fn pipelined(state: &mut State, depth: usize, batches: &[Vec<Request>]) -> Vec<(
             state.commit(executed, &header).unwrap();
         }
     }
-    waiting.into_iter().for_each(|(header, executed)| drop(state.commit(executed, &header).unwrap()));
+    for (header, executed) in waiting {
+        drop(state.commit(executed, &header).unwrap());
+    }
     blocks
 }
 
@@ -43,9 +46,9 @@ fn names_with_the_same_hash_stay_apart_in_every_layer() {
     ];
     for depth in 0..batches.len() {
         let mut state = fresh();
-        let decisions = Vec::from_iter(pipelined(&mut state, depth, &batches).into_iter().flat_map(|(_, all)| all));
-        let refused =
-            Vec::from_iter(outcomes(&decisions).into_iter().enumerate().filter(|(_, code)| *code != "committed"));
+        let decisions: Vec<_> = pipelined(&mut state, depth, &batches).into_iter().flat_map(|(_, all)| all).collect();
+        let refused: Vec<_> =
+            outcomes(&decisions).into_iter().enumerate().filter(|(_, code)| *code != "committed").collect();
         assert_eq!(refused, [(2, "unknown_account"), (5, "duplicate"), (6, "id_reused"), (7, "insufficient_funds")]);
         assert_eq!([&one, &other].map(|name| state.balance(&account(name))), [Some(2), Some(1)], "depth {depth}");
     }
@@ -72,7 +75,8 @@ fn long_batches_give_the_same_chain_at_any_pipeline_depth() {
     for depth in [2, batches.len()] {
         assert_eq!(pipelined(&mut fresh(), depth, &batches), blocks, "depth {depth}");
     }
-    let (mut follower, blocks) = (fresh(), Vec::from_iter(blocks.into_iter().map(|(block, _)| block)));
+    let mut follower = fresh();
+    let blocks = blocks.into_iter().map(|(block, _)| block).collect::<Vec<_>>();
     follower.salt_tables(99);
     for block in &blocks {
         assert_eq!(block.header.transaction_root, merkle::root(&block.entry_leaves()));

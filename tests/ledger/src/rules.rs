@@ -89,7 +89,8 @@ fn every_movement_has_two_sides() {
 #[test]
 fn world_exists_before_its_first_use() {
     let mut bare = genesis();
-    (bare.accounts, bare.transfers) = (Vec::new(), Vec::new());
+    bare.accounts = Vec::new();
+    bare.transfers = Vec::new();
     let mut state = State::new(&bare.block().unwrap()).unwrap().0;
     assert_eq!(state.balance(&Account::world(Asset::NONE)), Some(0));
     assert_eq!(state.accounts().count(), 0);

@@ -54,7 +54,9 @@ proptest! {
                 prop_assert_eq!(tree.root(), root);
             }
         }
-        waiting.into_iter().for_each(|update| tree.apply(update));
+        for update in waiting {
+            tree.apply(update);
+        }
         for (key, value) in &content {
             let proof = tree.prove(key);
             prop_assert_eq!(proof.end, PlaceInTree::Value(*value));
@@ -83,9 +85,13 @@ proptest! {
             waiting.push(update);
             let listed = tree.leaves_from(&Vec::from_iter(&waiting), &from, 5);
             prop_assert!(listed.iter().map(|leaf| &leaf.key).eq(content.range(from..).take(5).map(|(key, _)| key)));
-            waiting.drain(..waiting.len().min(applied.into())).for_each(|update| tree.apply(update));
+            for update in waiting.drain(..waiting.len().min(applied.into())) {
+                tree.apply(update);
+            }
         }
-        waiting.into_iter().for_each(|update| tree.apply(update));
+        for update in waiting {
+            tree.apply(update);
+        }
         for (key, value) in &content {
             prop_assert_eq!(tree.prove(key).end, PlaceInTree::Value(*value));
         }
@@ -147,7 +153,9 @@ fn deep_pipelines_with_removals_agree_with_applying_each_update() {
         assert_eq!(waiting.last().map(TreeUpdate::root), Some(direct.root()), "round {round}");
         // Draining the pipeline restarts the generations, while free lists still name the old ones.
         let depth = if round % 37 == 0 { 0 } else { 16 };
-        waiting.drain(..waiting.len().saturating_sub(depth)).for_each(|update| pipelined.apply(update));
+        for update in waiting.drain(..waiting.len().saturating_sub(depth)) {
+            pipelined.apply(update);
+        }
     }
     let all = |tree: &Smt, waiting: &[&TreeUpdate]| tree.leaves_from(waiting, &Hash::ZERO, usize::MAX);
     assert_eq!(all(&pipelined, &Vec::from_iter(&waiting)), all(&direct, &[]));
@@ -176,7 +184,9 @@ fn incremental_and_bulk_insertion_agree() {
     let mut bulk = Smt::default();
     let mut incremental = Smt::default();
     bulk.set(all.clone());
-    all.chunks(7_001).for_each(|some| incremental.set(some.to_vec()));
+    for some in all.chunks(7_001) {
+        incremental.set(some.to_vec());
+    }
     assert_eq!(bulk.root(), incremental.root());
     assert_eq!(bulk.prove(&key(77)), incremental.prove(&key(77)));
 }

@@ -100,7 +100,7 @@ fn largest_valid_transaction_decodes_with_its_author_and_result() {
     let long = |number: usize| format!("{number:064}");
     let (mut state, _) = finalized();
     let payment = |number| request(&long(number), transaction(vec![pay(&payer, &payee, 1); 32], &[]));
-    let payments = Vec::from_iter((0..40).map(payment));
+    let payments: Vec<_> = (0..40).map(payment).collect();
     let setup = [("a", open(&payer)), ("b", open(&payee)), ("c", credit(&payer, 10_000))];
     push(&mut state, setup.map(|(id, operation)| request(id, operation)).into_iter().chain(payments.clone()).collect());
     let refunding = |count: usize, padding: usize| {
@@ -111,24 +111,27 @@ fn largest_valid_transaction_decodes_with_its_author_and_result() {
     };
     let count = (1..40).take_while(|count| refunding(*count, 0).is_ok()).last().unwrap();
     assert!(refunding(count + 1, 0).unwrap_err().to_string().contains("at most 196608"));
-    let padding = Vec::from_iter(1..=8_192).partition_point(|padding| refunding(count, *padding).is_ok());
+    let padding = (1..=8_192).collect::<Vec<_>>().partition_point(|padding| refunding(count, *padding).is_ok());
     let largest = refunding(count, padding).unwrap().by(Author::parse(&payer).ok()).dated(Some(Day::of(0))).unwrap();
     let (block, decisions) = push(&mut state, vec![largest.clone()]);
     let recorded = &block.entries[0].request;
     assert_eq!((outcomes(&decisions), recorded.transaction().unwrap().effects.len()), (vec!["committed"], 32 * count));
     let room = largest.encode().len() + largest.transaction().unwrap().result_bytes_max();
-    assert!(recorded.encode().len() <= room && room <= TRANSACTION_BYTES_MAX);
+    assert!(recorded.encode().len() <= room);
+    assert!(room <= TRANSACTION_BYTES_MAX);
     assert_eq!(Block::decode(&block.encode()).unwrap(), block);
 }
 
 #[test]
 fn metadata_is_bounded_sorted_and_bound_to_the_id() {
     let pairs = |count: usize| Metadata::new((0..count).map(|key| (format!("{key:064}"), "é".repeat(256))));
-    assert!(pairs(METADATA_PAIRS_MAX).is_ok() && pairs(METADATA_PAIRS_MAX + 1).is_err());
+    assert!(pairs(METADATA_PAIRS_MAX).is_ok());
+    assert!(pairs(METADATA_PAIRS_MAX + 1).is_err());
     for key in ["", "a=b", "a:b", "a\n", "\u{85}", &"k".repeat(65)] {
         assert!(Metadata::new([(key, "v")]).is_err(), "{key:?}");
     }
-    assert!(Metadata::new([("k", "v".repeat(513))]).is_err() && Metadata::new([("k", "1"), ("k", "2")]).is_err());
+    assert!(Metadata::new([("k", "v".repeat(513))]).is_err());
+    assert!(Metadata::new([("k", "1"), ("k", "2")]).is_err());
     assert!(request("x", put("k", "v")).with_metadata(pairs(1).unwrap()).is_err());
 
     let void = |metadata: &[u8]| [&[0x89, 1, b'x', 0, 0, 0, 0, 0], metadata, &[1, b'h']].concat();

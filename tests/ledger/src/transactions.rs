@@ -93,7 +93,7 @@ fn refusal_undoes_every_kind_of_step_and_names_step_and_account() {
     assert_eq!((outcomes(&decisions), balances(&state)), (vec!["committed"], [63, 40]));
     let effects = recorded(&block, 0).effects.iter().map(|it| (it.step, it.from.as_str(), it.amount.amount.get()));
     assert_eq!(
-        Vec::from_iter(effects),
+        effects.collect::<Vec<_>>(),
         [(2, "alice", 4), (3, "bob", 2), (4, "alice", 5), (5, "bob", 9), (6, "bob", 2)]
     );
 }
@@ -151,7 +151,7 @@ fn full_refund_includes_later_captures_exactly_once() {
     let [later, own] = ["later", "own"].map(|id| hold(id, leg("alice", "bob", 20), 99));
     let sale = request("sale", transaction(vec![pay("alice", "bob", 2), later, own, post_step("own", 5)], &[]));
     push(&mut state, vec![sale.clone(), request("capture", transaction(vec![post_step("later", 15)], &[]))]);
-    assert_eq!(Vec::from_iter(Original::of(&sale).refundable(None).iter().map(|(step, _)| *step)), [3, 1, 0]);
+    assert_eq!(Original::of(&sale).refundable(None).iter().map(|(step, _)| *step).collect::<Vec<_>>(), [3, 1, 0]);
     let rest = || transaction(vec![refund("sale", None, 0)], &[&sale]);
     expect(&mut state, [(rest(), "committed"), (rest(), "exceeds_original")]);
     assert_eq!(balances(&state), [60, 40]);
@@ -221,7 +221,10 @@ fn forged_transaction_result_is_rejected_in_a_block_and_replaced_in_a_request() 
     let forgeries: [fn(&mut Transaction); 3] = [
         |transaction| transaction.effects[0].amount = amount(4),
         |transaction| transaction.effects.clear(),
-        |transaction| (transaction.effects, transaction.failure) = (vec![], Some(Failure { step: 1, account: None })),
+        |transaction| {
+            transaction.effects = vec![];
+            transaction.failure = Some(Failure { step: 1, account: None });
+        },
     ];
     for forge in forgeries {
         let mut forged = block.clone();
@@ -239,12 +242,13 @@ fn eviction_keeps_up_with_transactions_that_finish_many_holds() {
     let batch = |block: usize| {
         let pair = |name: String| [hold(&name, leg("world", "bob", 1), 99), Step::Void { hold: id(&name) }];
         let steps = |at| (0..STEPS_MAX / 2).flat_map(|step| pair(format!("{block}.{at}.{step}"))).collect();
-        Vec::from_iter((0..140).map(|at| request(&format!("{block}.{at}"), transaction(steps(at), &[]))))
+        (0..140).map(|at| request(&format!("{block}.{at}"), transaction(steps(at), &[]))).collect::<Vec<_>>()
     };
     push(&mut state, batch(0));
     push(&mut state, batch(1));
     state.evict(3);
-    let (batch, backlog) = (batch(2), state.pendings().rows().len());
+    let batch = batch(2);
+    let backlog = state.pendings().rows().len();
     let fetched = Fetched { as_of: 3, asked: state.lookup(batch.iter()), found: BTreeMap::new() };
     let executed = state.execute_with(&fetched, &batch, NOW_MS);
     let header = executed.seal(&state, 3, NodeName::parse("n2").unwrap());

@@ -16,7 +16,8 @@ pub(super) fn post_part(hold: &str, value: u64) -> Step {
 
 /// A value or timeout of 0 stays as it is.
 pub(super) fn adjust(hold: &str, value: u64, timeout_ms: u64) -> Step {
-    let (amount, timeout_ms) = ((value > 0).then(|| amount(value)), (timeout_ms > 0).then_some(timeout_ms));
+    let amount = (value > 0).then(|| amount(value));
+    let timeout_ms = (timeout_ms > 0).then_some(timeout_ms);
     Step::Adjust { hold: id(hold), amount, timeout_ms }
 }
 
@@ -82,7 +83,7 @@ impl Chain {
             steps.iter().any(|step| matches!(step, Step::Refund { request, .. } if *request == old.id))
         };
         let recorded = self.blocks.iter().flat_map(|block| &block.entries).map(|entry| &entry.request);
-        let originals = Vec::from_iter(recorded.filter(is_refunded));
+        let originals: Vec<_> = recorded.filter(is_refunded).collect();
         request(name, transaction(steps, &originals))
     }
 
@@ -98,7 +99,7 @@ impl Chain {
                 format!("{} {account}", outcome.code())
             }
             Some(Transaction { effects, .. }) if !effects.is_empty() => {
-                Vec::from_iter(effects.iter().map(show)).join(", ")
+                effects.iter().map(show).collect::<Vec<_>>().join(", ")
             }
             _ => outcome.code().to_owned(),
         }

@@ -49,7 +49,8 @@ impl World {
     /// Schedules the next flush of a running process.
     pub(super) fn flush_later(&mut self, node: NodeId) {
         let Some(Archiving { every_us, .. }) = self.archiving else { return };
-        let (epoch, delay_us) = (self.machine(node).epoch, self.kernel.rng.range(1, 2 * every_us));
+        let epoch = self.machine(node).epoch;
+        let delay_us = self.kernel.rng.range(1, 2 * every_us);
         self.later(delay_us, Event::Flush { node, epoch });
     }
 
@@ -69,7 +70,8 @@ impl World {
             Ok(archive) => machine.archive = Some(archive),
             Err(violation) => violated!("{node:?} cannot archive its blocks up to {height}: {violation}"),
         }
-        let (epoch, delay_us) = (machine.epoch, self.kernel.rng.pick(&[0, 0, 500, 20_000]));
+        let epoch = machine.epoch;
+        let delay_us = self.kernel.rng.pick(&[0, 0, 500, 20_000]);
         self.kernel.line(format_args!("{node:?} archives up to block {height}"));
         self.counts.flushes += 1;
         self.later(delay_us, Event::Archived { node, epoch, height });
@@ -82,10 +84,12 @@ impl World {
         let (Some(archiving), Some(archive)) = (self.archiving, &machine.archive) else {
             violated!("{node:?} looks up {ids:?}, and has no archive");
         };
-        let (epoch, fetched) = (machine.epoch, archive.fetch(ids));
+        let epoch = machine.epoch;
+        let fetched = archive.fetch(ids);
         self.kernel.line(format_args!("{node:?} looks up {:?} as of block {}", fetched.asked, fetched.as_of));
         self.count_found(node, &fetched, is_urgent);
-        let (rng, has_faults) = (&mut self.kernel.rng, self.faults.is_some());
+        let rng = &mut self.kernel.rng;
+        let has_faults = self.faults.is_some();
         if has_faults && rng.chance(archiving.failing_per_mille) {
             let delay_us = rng.pick(&[0, 1_000, 100_000]);
             self.later(delay_us, Event::LookupFailed { node, epoch });
@@ -114,7 +118,8 @@ impl World {
     /// Counts the rows that only the archive has.
     fn count_found(&mut self, node: NodeId, fetched: &Fetched, is_urgent: bool) {
         let Some(process) = &self.machines[node.position()].process else { return };
-        let (state, counts) = (process.node.state(), &mut self.counts);
+        let state = process.node.state();
+        let counts = &mut self.counts;
         counts.paused_checks += u64::from(is_urgent && process.node.is_paused());
         for (id, row) in fetched.found.iter().filter(|(id, _)| state.request(id).is_none()) {
             if is_urgent {

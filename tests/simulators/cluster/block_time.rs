@@ -53,7 +53,7 @@ impl World {
         // Including learners, which may be being promoted.
         let members = process.node.state().members();
         let machines = members.iter().filter_map(|(number, _)| self.machines.get(NodeId(number).position()));
-        let mut shown = Vec::from_iter(machines.map(|machine| self.clock_ms(self.shown_offset_ms(machine))));
+        let mut shown: Vec<_> = machines.map(|machine| self.clock_ms(self.shown_offset_ms(machine))).collect();
         shown.sort_unstable_by(|a, b| b.cmp(a));
         let reached = shown[members.voters().count().saturating_sub(1) / 2];
         if header.time_ms != before && !(before..=reached + AHEAD_MS).contains(&header.time_ms) {
@@ -73,7 +73,8 @@ impl World {
         else {
             return Ok(());
         };
-        let (header, (_, leader, term)) = (&proposal.block.header, process.node.role());
+        let header = &proposal.block.header;
+        let (_, leader, term) = process.node.role();
         let is_undecided = record.term == term && record.index > self.observer.last_applied();
         if !is_undecided || leader.is_none() || process.was_learner || self.advance_ms(header) == 0 {
             return Ok(());

@@ -109,7 +109,8 @@ impl Blocks {
     pub fn commit(&mut self, term: Term) {
         let mut end = Committed { term, ..self.end() };
         if let Some(Proposal { block, hash, .. }) = self.proposed.get(&(term, self.committed.len() as Index)) {
-            (end.height, end.hash) = (block.header.height, *hash);
+            end.height = block.header.height;
+            end.hash = *hash;
             for (entry, index) in block.entries.iter().zip(0..) {
                 end.level = entry.raised_level().unwrap_or(end.level);
                 self.effects.record((end.height, index), entry);

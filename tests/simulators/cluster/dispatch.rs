@@ -128,11 +128,14 @@ impl World {
     fn dispatch_to_node(&mut self, node: NodeId, event: Event) -> Result<(), Violation> {
         let now_us = self.kernel.now_us;
         let machine = &mut self.machines[node.position()];
-        let (epoch, now) = (machine.epoch, machine.now(now_us));
+        let epoch = machine.epoch;
+        let now = machine.now(now_us);
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
         // As in the daemon, an idle node first gets the ticks that it slept through.
         if !matches!(event, Event::Tick { .. } | Event::MarkDue { .. } | Event::Flush { .. }) {
-            (0..std::mem::take(&mut process.held_ticks)).for_each(|_| process.driver.tick(now));
+            for _ in 0..std::mem::take(&mut process.held_ticks) {
+                process.driver.tick(now);
+            }
         }
         match event {
             Event::Turn { .. } => return self.turn(node),
@@ -145,7 +148,9 @@ impl World {
                 process.held_ticks += 1;
                 let sleeps = process.held_ticks <= process.driver.quiet_ticks(&process.node);
                 if !sleeps {
-                    (0..std::mem::take(&mut process.held_ticks)).for_each(|_| process.driver.tick(now));
+                    for _ in 0..std::mem::take(&mut process.held_ticks) {
+                        process.driver.tick(now);
+                    }
                 }
                 let tick_us = machine.tick_us;
                 self.later(tick_us, Event::Tick { node, epoch });

@@ -40,7 +40,9 @@ impl Effects {
             }
             Operation::Reverse { original, amount, .. } => refund(&original.operation, *amount),
             Operation::Transaction(transaction) => {
-                transaction.steps.iter().for_each(|step| _ = self.follow_hold(step));
+                for step in &transaction.steps {
+                    _ = self.follow_hold(step);
+                }
                 transaction.effects.clone()
             }
             _ => Vec::new(),

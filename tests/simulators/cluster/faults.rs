@@ -106,7 +106,8 @@ impl World {
         let mut faults = Faults::draw(&mut self.kernel.rng);
         let is_calm = self.directed.is_some_and(|directed| directed.is_calm);
         if is_calm {
-            (faults.every_us, faults.damage_per_mille) = (1_500_000, 0);
+            faults.every_us = 1_500_000;
+            faults.damage_per_mille = 0;
             self.kernel.link_quality = LinkQuality::reliable();
         }
         if let Some(directed) = self.directed {
@@ -155,7 +156,8 @@ impl World {
         self.heal_links();
         self.relays.fill(true);
         self.settle_binaries();
-        let (now_us, right) = (self.kernel.now_us, self.kernel.rng.chance(500));
+        let now_us = self.kernel.now_us;
+        let right = self.kernel.rng.chance(500);
         for node in self.ids() {
             self.resume(node);
             let machine = self.machine_mut(node);
@@ -179,14 +181,19 @@ impl World {
         let leader = self.leader();
         let ScheduledFault { fault, next_us, lasts_us, node } =
             self.kernel.schedule_fault(weights, *every_us, *lasts_us, leader);
-        let (fault, ids) = (FAULTS[fault], self.ids());
+        let fault = FAULTS[fault];
+        let ids = self.ids();
         self.later(next_us, Event::Fault);
         let now_us = self.kernel.now_us;
         self.kernel.line(format_args!("FAULT {fault:?} {node:?}"));
         self.kernel.trace.mix(&[fault as u64, u64::from(node.0)]);
         match fault {
             Fault::PowerCut => self.power_cut_for(node, lasts_us),
-            Fault::PowerCutAll => ids.iter().for_each(|node| self.power_cut_for(*node, lasts_us)),
+            Fault::PowerCutAll => {
+                for node in &ids {
+                    self.power_cut_for(*node, lasts_us);
+                }
+            }
             Fault::PowerCutSome => {
                 for node in ids {
                     if self.kernel.rng.chance(500) {
@@ -213,7 +220,9 @@ impl World {
                 let relay = self.kernel.rng.below(self.relays.len() as u64) as usize;
                 if std::mem::replace(&mut self.relays[relay], false) {
                     self.counts.relays_lost += 1;
-                    ids.iter().for_each(|node| self.lose_session(*node, relay, lasts_us));
+                    for node in &ids {
+                        self.lose_session(*node, relay, lasts_us);
+                    }
                     self.later(lasts_us, Event::RelayUp(relay));
                 }
             }
@@ -230,7 +239,8 @@ impl World {
             }
             Fault::ClockStep => {
                 self.counts.clock_steps += 1;
-                let (clock_ms, all) = (any_clock(&mut self.kernel.rng), self.kernel.rng.chance(150));
+                let clock_ms = any_clock(&mut self.kernel.rng);
+                let all = self.kernel.rng.chance(150);
                 for node in ids.into_iter().filter(|id| all || *id == node) {
                     self.machine_mut(node).set_clock(now_us, clock_ms);
                 }

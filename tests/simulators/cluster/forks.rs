@@ -22,7 +22,7 @@ const WAIT_US_MAX: u64 = 20_000_000;
 impl World {
     /// In some runs, makes a second ledger.
     pub(super) fn fork_ledger(&mut self, setup: &mut Rng) -> Result<(), Violation> {
-        let mut voters = Vec::from_iter(self.observer.members.voters().map(|(number, _)| NodeId(number)));
+        let mut voters: Vec<_> = self.observer.members.voters().map(|(number, _)| NodeId(number)).collect();
         let can_compare = self.member_machines().all(|machine| machine.level_max == LEVEL_MAX);
         if voters.len() < 3 || !can_compare || !setup.chance(FORKS_PER_MILLE) {
             return Ok(());
@@ -141,7 +141,9 @@ impl World {
             machine.archive = None;
             previous.push(std::mem::replace(&mut machine.disk, disk));
         }
-        nodes.iter().try_for_each(|node| self.start(*node))?;
+        for node in nodes {
+            self.start(*node)?;
+        }
         Ok(previous)
     }
 

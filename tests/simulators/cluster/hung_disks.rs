@@ -28,14 +28,16 @@ impl World {
         {
             self.hang_leader(leader)?;
         }
-        self.machines.iter_mut().for_each(|machine| machine.sync_us = machine.healthy_sync_us);
+        for machine in &mut self.machines {
+            machine.sync_us = machine.healthy_sync_us;
+        }
         self.is_operator_away = false;
         Ok(())
     }
 
     fn hang_leader(&mut self, leader: NodeId) -> Result<(), Violation> {
         let members_version = self.observer.members.version();
-        let mut hung = Vec::from_iter(self.observer.members.voters().map(|(number, _)| NodeId(number)));
+        let mut hung: Vec<_> = self.observer.members.voters().map(|(number, _)| NodeId(number)).collect();
         let voters = hung.len();
         hung.retain(|id| *id == leader || self.kernel.rng.chance(250));
         self.kernel.line(format_args!("the disks of {hung:?} hang"));

@@ -76,7 +76,8 @@ impl Draft<'_> {
         // Only ids that are certainly taken, because a later request must keep its own.
         let taken = pick(rng, self.old).filter(|_| rng.chance(100)).map(|old| old.id.clone());
         let id = taken.unwrap_or_else(|| id(&format!("{}.", self.own), self.steps.len() as u64));
-        let (leg, timeout_ms) = (leg(rng), rng.pick(&[1, 1_000, 60_000, 60_000]));
+        let leg = leg(rng);
+        let timeout_ms = rng.pick(&[1, 1_000, 60_000, 60_000]);
         self.holds.push((id.clone(), leg.amount));
         Step::Hold { id, leg, timeout_ms, four_eyes: rng.chance(four_eyes_per_mille) }
     }
@@ -104,7 +105,8 @@ pub(super) fn transaction(
 }
 
 pub(super) fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
-    let (hold, memo) = (pick(rng, &Vec::from_iter(&draft.holds)).cloned(), String::new());
+    let hold = pick(rng, &Vec::from_iter(&draft.holds)).cloned();
+    let memo = String::new();
     let step = match (rng.below(12), hold) {
         (0..2, _) => Some(draft.place_hold(rng, 150)),
         (2..4, Some((hold, all))) => {

@@ -46,7 +46,7 @@ fn limit(rng: &mut Rng) -> AmountLimit {
 
 fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
     // The newest holds are the most likely to be open.
-    let hold = pick(rng, &Vec::from_iter(draft.holds.iter().rev().take(2))).cloned();
+    let hold = pick(rng, &draft.holds.iter().rev().take(2).collect::<Vec<_>>()).cloned();
     let step = match (rng.below(20), hold) {
         (0..4, _) => Some(draw(rng)),
         (4, _) => Some(Step::ForcedTransfer(leg(rng))),
@@ -82,10 +82,11 @@ fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
 
 /// A draw or sweep, mostly between accounts of one asset.
 fn draw(rng: &mut Rng) -> Step {
-    let (payee, stride) = (rng.below(ACCOUNTS - 2), if rng.chance(950) { 2 } else { 1 });
+    let payee = rng.below(ACCOUNTS - 2);
+    let stride = if rng.chance(950) { 2 } else { 1 };
     // The last two accounts seldom exist.
     let among = if rng.chance(900) { ACCOUNTS - 2 } else { ACCOUNTS };
-    let mut from = Vec::from_iter((1..=rng.pick(&[1, 2, 2])).map(|nth| account((payee + nth * stride) % among)));
+    let mut from: Vec<_> = (1..=rng.pick(&[1, 2, 2])).map(|nth| account((payee + nth * stride) % among)).collect();
     if rng.chance(500) {
         from.reverse();
     }

@@ -47,7 +47,8 @@ impl World {
         }
         let ids = self.ids();
         let id = self.kernel.rng.pick(&ids);
-        let (every_us, is_traitor) = (self.kernel.rng.pick(&[1_000, 10_000, 100_000]), self.kernel.rng.chance(500));
+        let every_us = self.kernel.rng.pick(&[1_000, 10_000, 100_000]);
+        let is_traitor = self.kernel.rng.chance(500);
         self.liar = Some(Liar { id, every_us, is_traitor });
         let liar = &self.liar;
         self.kernel.line(format_args!("{liar:?}"));

@@ -13,7 +13,8 @@ type Payment<'a> = (&'a Account, &'a Account, Money);
 
 /// Checks the committed chain, and returns the number of leaves that were proven.
 pub fn check(blocks: &[Block], effects: &Effects) -> Result<u64, Violation> {
-    let (mut level, mut proven) = (0, 0);
+    let mut level = 0;
+    let mut proven = 0;
     for block in blocks {
         if level >= LEVEL_MOVEMENTS {
             proven += check_block(block, effects)?;
@@ -27,15 +28,21 @@ pub fn check(blocks: &[Block], effects: &Effects) -> Result<u64, Violation> {
 
 fn check_block(block: &Block, effects: &Effects) -> Result<u64, Violation> {
     let entries = (0..).zip(&block.entries).filter(|(_, entry)| entry.has_movement_leaves());
-    let entries = Vec::from_iter(entries.map(|(index, entry)| (index, entry, payments(block, index, effects))));
-    let holds = BTreeMap::from_iter(entries.iter().filter_map(|(_, entry, paid)| {
-        let (id, (from, to, amount)) = (entry.request.operation.ended_hold_of_single_verb()?, *paid.first()?);
-        Some((id, Pending::new(from.clone(), to.clone(), amount, 0)))
-    }));
-    let (tree, mut proven) = (MovementTree::of(block, |id| holds.get(id)), 0);
+    let entries: Vec<_> = entries.map(|(index, entry)| (index, entry, payments(block, index, effects))).collect();
+    let holds: BTreeMap<_, _> = entries
+        .iter()
+        .filter_map(|(_, entry, paid)| {
+            let id = entry.request.operation.ended_hold_of_single_verb()?;
+            let (from, to, amount) = *paid.first()?;
+            Some((id, Pending::new(from.clone(), to.clone(), amount, 0)))
+        })
+        .collect();
+    let tree = MovementTree::of(block, |id| holds.get(id));
+    let mut proven = 0;
     for (index, entry, paid) in &entries {
-        let (id, hold) = (&entry.request.id, entry.request.operation.ended_hold_of_single_verb());
-        for account in BTreeSet::from_iter(paid.iter().flat_map(|(from, to, _)| [*from, *to])) {
+        let id = &entry.request.id;
+        let hold = entry.request.operation.ended_hold_of_single_verb();
+        for account in paid.iter().flat_map(|(from, to, _)| [*from, *to]).collect::<BTreeSet<_>>() {
             let leaf = MovementLeaf::of(*index, entry, hold.and_then(|id| holds.get(id)), Some(account));
             let Some((path, mut leaf)) = leaf.and_then(|leaf| Some((tree.path(&block.blinding?, &leaf)?, leaf))) else {
                 violated!("{account} gets no receipt for {id}");
@@ -58,7 +65,7 @@ fn check_block(block: &Block, effects: &Effects) -> Result<u64, Violation> {
 /// What a committed entry moved, reserved or released, without the ledger's interpreter.
 fn payments<'a>(block: &'a Block, index: u32, effects: &'a Effects) -> Vec<Payment<'a>> {
     let mut all = match &block.entries[index as usize].request.operation {
-        Operation::Linked { legs } => Vec::from_iter(legs.iter().map(|leg| (0, (&leg.from, &leg.to, leg.amount)))),
+        Operation::Linked { legs } => legs.iter().map(|leg| (0, (&leg.from, &leg.to, leg.amount))).collect::<Vec<_>>(),
         Operation::Transaction(transaction) => {
             let legs = (0..).zip(transaction.steps.iter().map(Step::leg));
             legs.filter_map(|(step, leg)| leg.map(|leg| (step, (&leg.from, &leg.to, leg.amount)))).collect()

@@ -105,13 +105,16 @@ impl Observer {
                 };
                 // A membership change takes effect when it is written.
                 if !is_quorum(members) && !is_quorum(&self.members) {
-                    let (index, term) = (write.index, write.term);
+                    let index = write.index;
+                    let term = write.term;
                     violated!("{node:?} commits record {index} of term {term}, which only {holders:?} hold");
                 }
                 if self.members != *members {
                     self.members = members.clone();
                 }
-                found.1.into_iter().for_each(|hash| self.checkpoints.block(hash));
+                if let Some(hash) = found.1 {
+                    self.checkpoints.block(hash);
+                }
                 self.applied.push(found);
                 Ok(())
             }

@@ -55,7 +55,8 @@ impl World {
         let running: Vec<NodeId> = self.ids().into_iter().filter(|id| self.machine(*id).runs()).collect();
         if !running.is_empty() && self.kernel.rng.chance(TRANSFERS_PER_MILLE) {
             let ids = self.ids();
-            let (node, target) = (self.kernel.rng.pick(&running), self.kernel.rng.pick(&ids));
+            let node = self.kernel.rng.pick(&running);
+            let target = self.kernel.rng.pick(&ids);
             self.transfer_leadership(node, target);
         }
         if self.operator.task.as_ref().is_some_and(|task| !task.is_committed) && !running.is_empty() {
@@ -79,7 +80,8 @@ impl World {
     fn request_change(&mut self, node: NodeId) {
         let Some(task) = self.operator.task.as_mut() else { return };
         task.unknown_attempts += 1;
-        let (request, by) = (task.request.encode(), String::new());
+        let request = task.request.encode();
+        let by = String::new();
         let request = NodeRequest::ChangeMembers { request, by, force: false, timeout_ms: 1_000 };
         let client = OPERATOR + self.operator.next_id as usize;
         let epoch = self.machine(node).epoch;
@@ -175,7 +177,9 @@ impl World {
                 let left = self.machines.iter().rev().find(|machine| machine.name == *name).map(|machine| machine.id);
                 // It keeps running until it is decommissioned.
                 let delay_us = self.kernel.rng.range(1_000, 1_000_000);
-                left.into_iter().for_each(|id| self.later(delay_us, Event::Retire(id)));
+                if let Some(id) = left {
+                    self.later(delay_us, Event::Retire(id));
+                }
             }
             MemberChange::Promote { .. } => self.counts.learners_promoted += 1,
             _ => self.counts.rekeyed += 1,
@@ -202,7 +206,8 @@ impl World {
             let chosen = names[place].clone();
             match self.kernel.rng.below(6) {
                 0 if names.len() < VOTERS_MAX && self.machines.len() < MACHINES_MAX => {
-                    let (name, votes) = (name(self.machines.len() as u64 + 1), self.kernel.rng.chance(800));
+                    let name = name(self.machines.len() as u64 + 1);
+                    let votes = self.kernel.rng.chance(800);
                     (MemberChange::Add { name, key: public(new_key), votes }, new_key)
                 }
                 1 if names.len() > 2 => (MemberChange::Remove { name: chosen }, 0),

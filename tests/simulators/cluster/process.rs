@@ -14,7 +14,8 @@ impl World {
     /// Writes the queued batches and schedules the end of their fsync, unless one is in progress.
     pub(super) fn write(&mut self, node: NodeId) -> Result<(), Violation> {
         let machine = &mut self.machines[node.position()];
-        let (epoch, sync_us) = (machine.epoch, machine.sync_us);
+        let epoch = machine.epoch;
+        let sync_us = machine.sync_us;
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
         match process.begin_sync() {
             Ok(true) => {
@@ -59,7 +60,8 @@ impl World {
     pub(super) fn ended(&mut self, node: NodeId, exit_code: u8, reason: &str) -> Result<(), Violation> {
         let machine = self.machine_mut(node);
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
-        let (flipped, stopping) = (machine.tainted, process.stopping);
+        let flipped = machine.tainted;
+        let stopping = process.stopping;
         match exit_code {
             0 if stopping => {
                 let failed =
@@ -110,7 +112,8 @@ impl World {
     }
 
     pub(super) fn start(&mut self, node: NodeId) -> Result<(), Violation> {
-        let (seed, now_us) = (self.kernel.rng.any(), self.kernel.now_us);
+        let seed = self.kernel.rng.any();
+        let now_us = self.kernel.now_us;
         let machine = &mut self.machines[node.position()];
         if machine.process.is_some() || machine.gone {
             return Ok(());

@@ -22,7 +22,7 @@ pub fn random_chain(seed: u64, counts: &mut Counts) -> Result<Vec<Block>> {
             let is_usable = |old: &&Request| {
                 with_refused || state.request(&old.id).is_some_and(|record| record.outcome == Outcome::Committed)
             };
-            let recent = Vec::from_iter(sent.iter().rev().filter(is_usable).take(6));
+            let recent: Vec<_> = sent.iter().rev().filter(is_usable).take(6).collect();
             let write = if rng.chance(600) { level3::write } else { level2::write };
             let request = write(&mut rng, "c", sent.len() as u64, &recent);
             let attests = |request: &Request| request.attestation().is_some();
@@ -33,7 +33,9 @@ pub fn random_chain(seed: u64, counts: &mut Counts) -> Result<Vec<Block>> {
         let executed = state.execute(&sent[first..], START_MS + 300 * round);
         let block = executed.block(executed.seal(&state, 1, NodeName::parse("n1")?));
         state.commit(executed, &block.header)?;
-        block.entries.iter().for_each(|entry| counts.count_level_3(entry));
+        for entry in &block.entries {
+            counts.count_level_3(entry);
+        }
         blocks.push(block);
     }
     Ok(blocks)

@@ -66,7 +66,7 @@ impl RelayLists {
             return None;
         }
         let mut rng = Rng::new(seed ^ SETUP);
-        let ids = Vec::from_iter((0..founders).map(NodeId::at));
+        let ids: Vec<_> = (0..founders).map(NodeId::at).collect();
         let blocked_per_mille = rng.pick(&[0, 150, 400]);
         let mut sites = BTreeMap::new();
         for id in &ids {
@@ -118,7 +118,11 @@ impl World {
     /// Starts a new process's links.
     pub(super) fn start_links(&mut self, node: NodeId) {
         let Some(lists) = &mut self.relay_lists else {
-            return (0..self.relays.len()).for_each(|relay| self.dial(node, relay));
+            return {
+                for relay in 0..self.relays.len() {
+                    self.dial(node, relay);
+                }
+            };
         };
         let site = lists.sites.entry(node).or_insert_with(|| Site::seeded(ADDRESSES.len()));
         site.policy = RelayPolicy::new(site.configured.clone(), site.disk.clone());
@@ -158,7 +162,7 @@ impl World {
         let process = machine.process.as_ref().filter(|_| machine.runs() && machine.level_max == LEVEL_MAX);
         let Some((process, site)) = process.zip(lists.sites.get_mut(&node)) else { return Ok(()) };
         let count = self.kernel.rng.range(1, 3);
-        let chosen = BTreeSet::from_iter((0..count).map(|_| self.kernel.rng.pick(&ADDRESSES)));
+        let chosen: BTreeSet<_> = (0..count).map(|_| self.kernel.rng.pick(&ADDRESSES)).collect();
         let name = |host: NodeId| self.observer.members.get(host.0).map(|member| member.name.to_string());
         let entry = |address: &str| ListedRelay {
             address: address.to_owned(),
@@ -266,7 +270,7 @@ impl World {
             return Ok(());
         }
         self.counts.relay_lists_confirmed += 1;
-        let voters = BTreeSet::from_iter(process.node.members().voters().map(|(number, _)| NodeId(number)));
+        let voters: BTreeSet<_> = process.node.members().voters().map(|(number, _)| NodeId(number)).collect();
         let is_source = |set: &RelayList| set.relays == list.relays && set.confirmed_version() == list.version;
         let is_quorum = |nodes: &BTreeSet<NodeId>| 2 * nodes.intersection(&voters).count() > voters.len();
         if !lists.stored_by.iter().any(|(set, nodes)| is_source(set) && is_quorum(nodes)) {
@@ -276,7 +280,7 @@ impl World {
     }
 
     fn check_nobody_stranded(&self) -> Result<(), Violation> {
-        let reachable = Vec::from_iter(self.member_sites().map(|(id, site)| (id, site.reachable())));
+        let reachable: Vec<_> = self.member_sites().map(|(id, site)| (id, site.reachable())).collect();
         for (one, ours) in &reachable {
             if let Some((other, theirs)) = reachable.iter().find(|(_, theirs)| ours.is_disjoint(theirs)) {
                 violated!("{one:?} is left with the relays {ours:?}, and {other:?} with {theirs:?}");
@@ -290,7 +294,7 @@ impl World {
         let Some(list) = greatest.filter(|list| list.version > 0) else { return Ok(()) };
         let is_member = |name: &String| self.member_machines().any(|machine| machine.name.as_str() == name);
         let current = list.relays.iter().filter(|relay| relay.member.as_ref().is_none_or(is_member));
-        let current = BTreeSet::from_iter(current.map(|relay| number(&relay.address)));
+        let current: BTreeSet<_> = current.map(|relay| number(&relay.address)).collect();
         let can_move = current.iter().any(|relay| self.member_sites().all(|(_, site)| !site.blocked.contains(relay)));
         for (node, site) in self.member_sites() {
             if site.disk.list != *list || !list.is_confirmed() {

@@ -39,7 +39,8 @@ impl World {
     /// Tells a process the state of its relay connections.
     pub(super) fn relays_change(&mut self, node: NodeId) {
         let machine = self.machine(node);
-        let (epoch, Some(process)) = (machine.epoch, &machine.process) else { return };
+        let epoch = machine.epoch;
+        let Some(process) = &machine.process else { return };
         let relay = |connected: &bool| RelayConnection { connected: *connected, ..RelayConnection::default() };
         let change = LinkChange::Relays(process.linked.iter().map(relay).collect());
         self.later(10, Event::Link { node, epoch, change });
@@ -65,7 +66,8 @@ impl World {
         };
         let others: Vec<NodeId> = self.ids().into_iter().filter(|id| *id != node && !meets(*id)).collect();
         for other in others {
-            let (epoch, delay_us) = (self.machine(other).epoch, self.kernel.rng.range(50, 2_000));
+            let epoch = self.machine(other).epoch;
+            let delay_us = self.kernel.rng.range(50, 2_000);
             self.later(delay_us, Event::Link { node: other, epoch, change: LinkChange::Down(node) });
         }
     }

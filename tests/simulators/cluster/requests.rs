@@ -27,7 +27,8 @@ const OTHER_ASSETS: [(&str, u8); 3] = [("CHF", 2), ("CHF", 3), ("EUR", 3)];
 /// The genesis file of a cluster of this size.
 pub fn genesis(members: usize, difficulty: u8) -> Genesis {
     let open = |number| {
-        let (asset, balance) = (asset_of(number), if number < FUNDED { BALANCE } else { 0 });
+        let asset = asset_of(number);
+        let balance = if number < FUNDED { BALANCE } else { 0 };
         let open = GenesisAccount::new(account(number), Number::Text(asset.show(balance)));
         GenesisAccount { asset: Some(asset.to_string()), ..open }
     };
@@ -123,7 +124,8 @@ pub fn write(rng: &mut Rng, prefix: &str, number: u64, old: Option<&Request>) ->
     let operation = match rng.below(36) {
         _ if number % HOLD_EVERY == 2 && rng.chance(800) => {
             let (from, to, amount) = payment(rng);
-            let (timeout_ms, four_eyes) = (rng.pick(&[1, 100, 1_000, 5_000, 60_000]), rng.chance(300));
+            let timeout_ms = rng.pick(&[1, 100, 1_000, 5_000, 60_000]);
+            let four_eyes = rng.chance(300);
             Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
         }
         0..2 => {
@@ -138,7 +140,8 @@ pub fn write(rng: &mut Rng, prefix: &str, number: u64, old: Option<&Request>) ->
         4 if rng.chance(100) => Operation::Asset(asset(rng.pick(&OTHER_ASSETS))),
         verb @ 4..8 => {
             let number = rng.below(ACCOUNTS);
-            let (account, amount) = (account(number), money(rng, number));
+            let account = account(number);
+            let amount = money(rng, number);
             if verb < 6 {
                 Operation::Credit { account, amount, memo }
             } else {

@@ -31,7 +31,8 @@ impl Simulation for World {
     }
 
     fn run_scenario(&mut self, setup: &mut Rng) -> Result<(), Violation> {
-        let (clients, pauses_us) = (setup.range(1, 5) as usize, setup.pick(&[5_000, 20_000, 60_000]));
+        let clients = setup.range(1, 5) as usize;
+        let pauses_us = setup.pick(&[5_000, 20_000, 60_000]);
         // A directed run has its contests, and its strikes change the members.
         let is_directed = self.directed.is_some();
         self.add_clients(clients, if is_directed { 100_000 } else { pauses_us });
@@ -176,14 +177,16 @@ pub(super) fn check_final_state(world: &mut World) -> Result<(), Violation> {
     let last_applied = world.observer.last_applied();
     for machine in world.member_machines() {
         let Some(process) = machine.process.as_ref() else { violated!("{:?} is down in the end", machine.id) };
-        let (node, top) = (machine.id, process.node.state().tip().height);
+        let node = machine.id;
+        let top = process.node.state().tip().height;
         if process.node.applied() != last_applied {
             violated!(
                 "{node:?} applied {} of {last_applied} records, and nothing is in flight",
                 process.node.applied()
             );
         }
-        let (last_index, proposals) = (process.node.engine_status().last_index, process.node.blocks_in_flight());
+        let last_index = process.node.engine_status().last_index;
+        let proposals = process.node.blocks_in_flight();
         if last_index != last_applied || proposals > 0 {
             violated!(
                 "{node:?} has a log of {last_index} records, {last_applied} committed, and {proposals} proposals"
@@ -253,7 +256,8 @@ impl World {
         let mut request = entry.request.clone();
         request.date = date;
         if let Operation::Transaction(transaction) = &mut request.operation {
-            (transaction.effects, transaction.failure) = (Vec::new(), None);
+            transaction.effects = Vec::new();
+            transaction.failure = None;
         }
         if let Operation::Attest(attestation) = &mut request.operation {
             **attestation = raftbank_ledger::Attestation::new(attestation.prefix.clone());

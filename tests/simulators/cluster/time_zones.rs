@@ -108,7 +108,7 @@ impl World {
                 let offset_at = |height| changes.iter().rfind(|(set, _)| *set <= height).map(|(_, offset_s)| *offset_s);
                 let later = changes.iter().map(|(set, _)| *set).filter(|set| (*sent..header.height).contains(set));
                 let offsets = later.chain([*sent]).map(offset_at);
-                let days = Vec::from_iter(offsets.map(|offset_s| Some(local_day(header.time_ms, offset_s?))));
+                let days: Vec<_> = offsets.map(|offset_s| Some(local_day(header.time_ms, offset_s?))).collect();
                 if let (Operation::ClosePeriod { through }, Outcome::Committed) = (&request.operation, outcome) {
                     latest_closed = latest_closed.max(Some(*through));
                     if days.iter().all(|day| day.is_some_and(|day| day <= *through)) {

@@ -58,7 +58,7 @@ impl World {
         // written. They must pass the same checks as any other commit.
         let unwritten = Batch { state: process.node.unwritten_state().to_vec(), ..Batch::default() };
         for batch in
-            Vec::from_iter(process.queued_writes().skip(earlier_writes).cloned()).into_iter().chain([unwritten])
+            process.queued_writes().skip(earlier_writes).cloned().collect::<Vec<_>>().into_iter().chain([unwritten])
         {
             let checked = self.check_write(node, &batch);
             self.unless_byzantine(checked)?;
@@ -188,7 +188,9 @@ impl World {
         }
         if let Notice::PossibleDuplicate { token } = notice {
             let is_asking = |client: &&mut Client| client.token.is_some_and(|(.., open)| open == *token);
-            self.clients.iter_mut().filter(is_asking).for_each(|client| client.is_in_doubt = true);
+            for client in self.clients.iter_mut().filter(is_asking) {
+                client.is_in_doubt = true;
+            }
         }
         if let Notice::TransferringLeadership { to } = notice
             && let Some(process) = &self.machine(node).process

@@ -71,7 +71,9 @@ impl World {
     /// recover with its mix.
     pub(super) fn settle_binaries(&mut self) {
         if self.upgrade.attempts > 0 && self.upgrade.rolled_back {
-            self.ids().iter().for_each(|_| self.upgrade_one(1));
+            for _ in &self.ids() {
+                self.upgrade_one(1);
+            }
         }
     }
 

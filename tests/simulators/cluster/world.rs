@@ -107,7 +107,8 @@ impl World {
         let old_per_mille = if level == LEVEL_MIN && directed.is_none() { rng.pick(&[0, 300, 1_000]) } else { 0 };
         let mut machines = Vec::new();
         for id in (0..members).map(NodeId::at) {
-            let (number, tick_us) = (u64::from(id.0), rng.range(TICK_MS * 950, TICK_MS * 1_050));
+            let number = u64::from(id.0);
+            let tick_us = rng.range(TICK_MS * 950, TICK_MS * 1_050);
             let clock_ms = if apart { any_clock(&mut rng) } else { 0 };
             let machine = Machine::new(id, name(number), number, &spec, tick_us, sync_us);
             let level_max = if rng.chance(old_per_mille) { LEVEL_MIN } else { LEVEL_MAX };

@@ -208,7 +208,8 @@ impl Promises {
         hard: HardState,
         last_index: Index,
     ) -> Result<(), Violation> {
-        let (kind, term) = (message.kind(), message.term());
+        let kind = message.kind();
+        let term = message.term();
         if let Some(index) = message.acknowledged()
             && index > last_index
             && hard.term <= term

@@ -67,7 +67,9 @@ impl World {
         bytes.resize(ENTRY_BYTES_MIN + self.kernel.rng.pick(&[0, 0, 10, 100, 700]), 0);
         // Building and mining the block takes time, during which leadership may change.
         let delay_us = self.kernel.rng.pick(&[0, 100, 2_000, 20_000]);
-        let (term, last_index, entry) = (status.term, status.last_index, Entry::from(bytes));
+        let term = status.term;
+        let last_index = status.last_index;
+        let entry = Entry::from(bytes);
         self.clients[at].waiting_on = Some((node, self.kernel.now_us));
         self.later(delay_us, Event::Propose { node, epoch, term, last_index, entry });
         Ok(())

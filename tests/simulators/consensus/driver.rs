@@ -9,7 +9,8 @@ use crate::simulators::kernel::Simulation;
 impl World {
     pub(super) fn sync(&mut self, node: NodeId) {
         let server = self.server_mut(node);
-        let (epoch, (min, max)) = (server.epoch, server.sync_us);
+        let epoch = server.epoch;
+        let (min, max) = server.sync_us;
         if server.disk.begin_sync() {
             let delay_us = self.kernel.rng.range(min, max);
             self.later(delay_us, Event::SyncDone { node, epoch });

@@ -106,12 +106,17 @@ impl World {
         let leader = self.leader();
         let ScheduledFault { fault, next_us, lasts_us, node } =
             self.kernel.schedule_fault(weights, *every_us, *lasts_us, leader);
-        let (fault, ids) = (FAULTS[fault], self.ids());
+        let fault = FAULTS[fault];
+        let ids = self.ids();
         self.later(next_us, Event::Fault);
         self.kernel.line(format_args!("FAULT {fault:?} {node:?}"));
         match fault {
             Fault::Crash => self.crash(node, lasts_us),
-            Fault::CrashAll => ids.iter().for_each(|node| self.crash(*node, lasts_us)),
+            Fault::CrashAll => {
+                for node in &ids {
+                    self.crash(*node, lasts_us);
+                }
+            }
             Fault::CrashSome => {
                 for node in ids {
                     if self.kernel.rng.chance(500) {

@@ -27,7 +27,9 @@ impl World {
         // An operation of client 0, which does not exist.
         let mut bytes = self.servers.len().to_be_bytes().to_vec();
         bytes.extend(self.server(leader).chain[status.last_index as usize].to_be_bytes());
-        let (term, last_index, entry) = (status.term, status.last_index, Entry::from(bytes));
+        let term = status.term;
+        let last_index = status.last_index;
+        let entry = Entry::from(bytes);
         self.step(leader, Input::Propose { term, last_index, entry, members: Some(Box::new(members)) })
     }
 

@@ -52,7 +52,8 @@ impl Simulation for World {
 /// The liveness check: the cluster must serve again, and every node must catch up.
 fn recover(world: &mut World) -> Result<(), Violation> {
     let began = world.kernel.now_us;
-    let (writes, reads) = (world.counts.writes, world.counts.reads);
+    let writes = world.counts.writes;
+    let reads = world.counts.reads;
     // The commit index when a write and a read had been served since the healing. Every node must reach it.
     let mut target: Option<Index> = None;
     loop {

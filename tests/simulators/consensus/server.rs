@@ -94,8 +94,12 @@ impl Server {
     pub fn start(&mut self, config: Config) -> Output {
         assert!(self.engine.is_none(), "started twice");
         let image = self.disk.durable.clone();
-        (self.terms, self.chain, self.lists) = (vec![0], vec![GENESIS], Vec::new());
-        image.records.iter().for_each(|record| self.push(record));
+        self.terms = vec![0];
+        self.chain = vec![GENESIS];
+        self.lists = Vec::new();
+        for record in &image.records {
+            self.push(record);
+        }
         self.checked = image.applied;
         self.applied = image.applied;
         self.role = Role::Follower;
@@ -134,7 +138,9 @@ impl Server {
         self.terms.truncate(keep);
         self.chain.truncate(keep);
         self.lists.retain(|(index, _)| *index < keep);
-        records.iter().for_each(|record| self.push(record));
+        for record in records {
+            self.push(record);
+        }
         Ok(cut as u64)
     }
 

@@ -135,7 +135,8 @@ impl World {
     /// Adds a machine that is not a member yet.
     pub(super) fn add_server(&mut self) -> NodeId {
         let id = self.kernel.links.add();
-        let (founders, sync_us) = (self.servers[0].disk.durable.founders.clone(), self.servers[0].healthy_sync_us);
+        let founders = self.servers[0].disk.durable.founders.clone();
+        let sync_us = self.servers[0].healthy_sync_us;
         let tick_us = tick_us(&mut self.kernel.rng);
         self.servers.push(Server::new(id, founders, tick_us, sync_us));
         self.later(1_000, Event::Start(id));
@@ -304,7 +305,8 @@ impl World {
                 self.counts.changes_undone += u64::from(undone);
                 let server = &self.servers[node.position()];
                 for (record, at) in records.iter().zip(*from as usize..) {
-                    let (term, chain) = (server.terms[at - 1], server.chain[at - 1]);
+                    let term = server.terms[at - 1];
+                    let chain = server.chain[at - 1];
                     self.checker.written(node, record, term, chain)?;
                 }
             }
@@ -322,7 +324,9 @@ impl World {
         for load in loads {
             let epoch = self.server(node).epoch;
             let delay_us = self.kernel.rng.range(100, 5_000);
-            let (peer, from, bytes_max) = (load.peer, load.from, load.bytes_max);
+            let peer = load.peer;
+            let from = load.from;
+            let bytes_max = load.bytes_max;
             self.later(delay_us, Event::Load { node, epoch, peer, from, bytes_max });
         }
         Ok(disputed)
@@ -384,7 +388,8 @@ impl World {
             EngineEvent::Role { role, term, .. } => {
                 let server = self.server_mut(node);
                 let was = (server.role, server.term);
-                (server.role, server.term) = (role, term);
+                server.role = role;
+                server.term = term;
                 self.counts.step_downs += u64::from(was.0 == Role::Leader && role != Role::Leader);
                 if role == Role::Leader && was != (role, term) {
                     self.counts.elections += 1;
@@ -407,7 +412,8 @@ impl World {
 
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: Message) -> Result<(), Violation> {
         let server = self.server(from);
-        let (hard, last_index) = (server.disk.durable.hard, server.disk.durable.records.len() as Index);
+        let hard = server.disk.durable.hard;
+        let last_index = server.disk.durable.records.len() as Index;
         self.checker.promises.check_message(from, to, &message, hard, last_index)?;
         if message.kind() == "transfer-vote" {
             self.transfer_targets.insert((from, message.term()));

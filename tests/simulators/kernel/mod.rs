@@ -116,7 +116,8 @@ impl<E> Kernel<E> {
             Cut::OneWay => {
                 let members = self.links.members();
                 let other = self.rng.pick(&members);
-                let (all, hears) = (self.rng.chance(500), self.rng.chance(500));
+                let all = self.rng.chance(500);
+                let hears = self.rng.chance(500);
                 for peer in members.into_iter().filter(|peer| all || *peer == other) {
                     let (from, to) = if hears { (node, peer) } else { (peer, node) };
                     self.links.set(from, to, false);

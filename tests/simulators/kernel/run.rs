@@ -91,7 +91,8 @@ pub fn run_seed<S: Simulation>(engine: Engine, seed: u64, readable: bool) -> Res
     let mut world = begun.map_err(|violation| fail(violation, Vec::new()))?;
     let result = catch_panic(|| world.run_scenario(&mut setup));
     let trace = &world.kernel().trace;
-    let (trace_hash, trace) = (trace.hash(), trace.lines().to_vec());
+    let trace_hash = trace.hash();
+    let trace = trace.lines().to_vec();
     match result {
         Ok(()) => Ok(Run { trace_hash, counts: world.counts(), trace }),
         Err(violation) => Err(fail(violation, trace)),

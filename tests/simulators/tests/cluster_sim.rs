@@ -80,10 +80,10 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
     let mut counts = Counts::default();
     for seed in 0..if raftbank_tests::long() { 20 } else { 3 } {
         let blocks = random_chain(seed, &mut counts)?;
-        check_chain(&Vec::from_iter(blocks.iter().map(Block::encode)), &History::default())?;
+        check_chain(&blocks.iter().map(Block::encode).collect::<Vec<_>>(), &History::default())?;
 
         let export = tempfile::NamedTempFile::new()?;
-        std::fs::write(&export, String::from_iter(blocks.iter().map(|block| format!("{}\n", block_json(block)))))?;
+        std::fs::write(&export, blocks.iter().map(|block| format!("{}\n", block_json(block))).collect::<String>())?;
         let mut python = raftbank_tests::python();
         match python.arg(workspace().join("verifier/verify.py")).arg("export").arg(export.path()).output() {
             Ok(output) => assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr)),
@@ -93,6 +93,6 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
     // This chain is never finalized, and has no clients.
     let is_required =
         |event: &&str| event.starts_with("wallets: ") && !event.ends_with("finalize") && !event.ends_with("answers");
-    assert_eq!(Vec::from_iter(counts.missing().into_iter().filter(is_required)), [""; 0]);
+    assert_eq!(counts.missing().into_iter().filter(is_required).collect::<Vec<_>>(), [""; 0]);
     Ok(())
 }

@@ -38,7 +38,8 @@ fn five_nodes_serve_through_one_hub() {
         world.add_clients(2, 20_000);
         world.run_for(5 * SECOND_US).unwrap();
         assert_eq!(world.serving(), Some(hub), "seed {seed}: only the hub reaches a quorum");
-        let (committed, term) = (world.committed(), world.term());
+        let committed = world.committed();
+        let term = world.term();
         world.run_for(5 * SECOND_US).unwrap();
         assert!(world.committed() > committed + 50, "seed {seed}: it keeps serving");
         assert_eq!((world.term(), world.serving()), (term, Some(hub)), "seed {seed}: and nobody deposes it");
@@ -72,10 +73,8 @@ fn a_hub_that_is_behind_leads_with_paxos_and_waits_with_raft() {
         }
         world.kernel.links.only(|_, _| true);
         world.run_for(3 * SECOND_US).unwrap();
-        assert!(
-            world.serving().is_some() && world.committed() > committed + 10,
-            "seed {seed}: it recovers when healed"
-        );
+        assert!(world.serving().is_some(), "seed {seed}: it recovers when healed");
+        assert!(world.committed() > committed + 10, "seed {seed}: it recovers when healed");
     }
 }
 
@@ -88,7 +87,8 @@ fn node_that_cannot_receive_does_not_depose_the_leader() {
             world.kernel.links.set(node, deaf, node == deaf); // it can send, but not receive
         }
         world.add_clients(2, 20_000);
-        let (committed, term) = (world.committed(), world.term());
+        let committed = world.committed();
+        let term = world.term();
         world.run_for(10 * SECOND_US).unwrap();
         assert_eq!((world.serving(), world.term()), (Some(leader), term), "seed {seed}");
         assert!(world.committed() > committed + 100, "seed {seed}: the others serve");
@@ -110,7 +110,8 @@ fn leader_that_cannot_receive_is_replaced() {
         world.run_for(3 * SECOND_US).unwrap();
         let next = world.serving().expect("the others elect a leader");
         assert_ne!(next, leader, "seed {seed}");
-        let (committed, term) = (world.committed(), world.term());
+        let committed = world.committed();
+        let term = world.term();
         world.run_for(5 * SECOND_US).unwrap();
         assert_eq!((world.serving(), world.term()), (Some(next), term), "seed {seed}");
         assert!(world.committed() > committed + 50, "seed {seed}");

@@ -44,8 +44,8 @@ impl Simulation for Faulty {
 fn run_continues_after_violations_and_panics_and_lists_them_all() {
     let mut progress = Vec::new();
     let summary = run_seeds::<Faulty>(Engine::Raft, 0, 8, |summary| progress.push(summary.seeds));
-    let failures = Vec::from_iter(summary.failures.iter().map(|failure| (failure.seed, &*failure.violation.0)));
+    let failures: Vec<_> = summary.failures.iter().map(|failure| (failure.seed, &*failure.violation.0)).collect();
     assert_eq!(failures, [(1, "panicked: at the start"), (3, "panicked: in the run"), (5, "violated")]);
     assert_eq!(summary.counts.events, 5);
-    assert_eq!(progress, Vec::from_iter(1..=8));
+    assert_eq!(progress, (1..=8).collect::<Vec<_>>());
 }

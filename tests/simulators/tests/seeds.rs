@@ -17,7 +17,7 @@ pub fn assert_seeds_hold<S: Simulation>(
 ) {
     let run = |engine, first, count| {
         let summary = run_seeds::<S>(engine, first, count, |_| {});
-        let failures = Vec::from_iter(summary.failures.iter().map(Failure::to_string));
+        let failures: Vec<_> = summary.failures.iter().map(Failure::to_string).collect();
         assert!(failures.is_empty(), "{}", failures.join("\n"));
         summary.counts
     };
@@ -25,24 +25,30 @@ pub fn assert_seeds_hold<S: Simulation>(
     if let Ok(seeds) = std::env::var("SEEDS") {
         let end: u64 = seeds.parse().expect("SEEDS is a number");
         for first in (0..end).step_by(SEEDS_PER_TURN as usize) {
-            ENGINES.into_iter().for_each(|engine| _ = run(engine, first, SEEDS_PER_TURN.min(end - first)));
+            for engine in ENGINES {
+                _ = run(engine, first, SEEDS_PER_TURN.min(end - first));
+            }
         }
         return;
     }
     let mut total = S::Counts::default();
     for engine in ENGINES {
         let counts = run(engine, 0, if raftbank_tests::long() { count } else { count / 20 });
-        counts.all().iter().for_each(|(name, count)| println!("{count:>10} {name} ({engine})"));
+        for (name, count) in &counts.all() {
+            println!("{count:>10} {name} ({engine})");
+        }
         let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
         assert!(!raftbank_tests::long() || missing.is_empty(), "never seen with {engine}: {missing:?}");
         total += counts;
     }
-    let missing = |total: &S::Counts| Vec::from_iter(total.missing().into_iter().filter(|name| is_required(name)));
+    let missing = |total: &S::Counts| total.missing().into_iter().filter(|name| is_required(name)).collect::<Vec<_>>();
     // Any new message shifts every schedule, and with it the first seed that reaches a rare event.
     for seed in likely_seeds.iter().copied().chain(count / 20..count) {
         if let Some(event) = missing(&total).first() {
             println!("trying seed {seed} for {event}, one of {} missing events", missing(&total).len());
-            ENGINES.into_iter().for_each(|engine| total += run(engine, seed, 1));
+            for engine in ENGINES {
+                total += run(engine, seed, 1);
+            }
         }
     }
     let missing = missing(&total);

@@ -72,7 +72,8 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
     if local {
         context.say_who().await;
     }
-    let (body, found) = (BalanceBody::from(&details), details.balance);
+    let body = BalanceBody::from(&details);
+    let found = details.balance;
     context.out.result(&body, || {
         let AccountNow { name, state, held, pending, height, local } = &found;
         let show = |units| state.asset.show(units);

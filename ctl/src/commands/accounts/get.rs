@@ -95,8 +95,10 @@ async fn write_keys(
     limit: usize,
     local: bool,
 ) -> Result<bool, Failure> {
-    let (format, mut table) = (context.out.format, Table::new(["KEY", ">BYTES"]));
-    let (mut count, mut after) = (0, None);
+    let format = context.out.format;
+    let mut table = Table::new(["KEY", ">BYTES"]);
+    let mut count = 0;
+    let mut after = None;
     let (height, more) = loop {
         let is_first = after.is_none();
         let KeysReply { height, keys: mut page, next } = context.node.keys(prefix, after, local).await?;

@@ -49,7 +49,9 @@ pub struct LinkedArgs {
 
 pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure> {
     let file = PaymentFile::read(files::open(&args.file)?, &SCHEMA, &args.reading, None)?;
-    file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    for warning in &file.warnings {
+        note(&format!("warning: {warning}"));
+    }
     if file.row_count() < LEGS_MIN {
         let count = file.row_count();
         let message = format!(
@@ -93,7 +95,9 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
 async fn preview(context: &Context, priced: &Priced, rows: &[(Row, Money)], whole: &Request) -> Result<(), Failure> {
     let dry_run = context.node.dry_run(whole).await;
     let is_recorded = dry_run.as_ref().is_ok_and(|run| run.written.duplicate);
-    rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, is_recorded));
+    for (row, amount) in rows {
+        payment_file::print_row(context.out, row, *amount, is_recorded);
+    }
     payment_file::print_totals(context.out, priced);
     // A linked request reports only its first refusal, so each row is also dry-run alone.
     if !dry_run.as_ref().is_ok_and(|run| run.written.outcome == WriteOutcome::Committed) {
@@ -104,7 +108,9 @@ async fn preview(context: &Context, priced: &Priced, rows: &[(Row, Money)], whol
             alone.push((row.clone(), request(submit::random_id(), date, transfer)?));
         }
         let predictions = Forecast::new(&context.node).await.of(&alone).await?;
-        rows.iter().zip(predictions).for_each(|((row, _), prediction)| prediction.warn(row.line));
+        for ((row, _), prediction) in rows.iter().zip(predictions) {
+            prediction.warn(row.line);
+        }
     }
     let refused = |code: &str, cause: &str| format!("this would be refused now ({code}): {cause}");
     let warning = match dry_run {

@@ -55,7 +55,8 @@ impl AccountsArgs {
 
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
     let (context, at) = context.for_balances(args.at.as_ref()).await?;
-    let (format, prefix) = (context.out.format, args.prefix.unwrap_or_default());
+    let format = context.out.format;
+    let prefix = args.prefix.unwrap_or_default();
     // A table has a section for each asset.
     let mut sections = BTreeMap::<Option<Asset>, Spool>::new();
     let mut add = |row: ScannedAccount| {
@@ -75,7 +76,9 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
             context.answer(context.node.scan_accounts(at, |_, _| {}, visit)).await?
         }
     };
-    implicit.into_iter().for_each(add);
+    for account in implicit {
+        add(account);
+    }
     if args.local {
         context.say_who().await;
     }
@@ -94,12 +97,16 @@ async fn write(
     mut sections: BTreeMap<Option<Asset>, Spool>,
     totals: TrialBalance,
 ) -> io::Result<()> {
-    let (body, mut table) = (AccountsBody::from(&totals), Table::new(["ACCOUNT", ">BALANCE", "", ""]));
-    let (total, mut done) = (sections.values().map(|spool| spool.rows).sum(), 0);
+    let body = AccountsBody::from(&totals);
+    let mut table = Table::new(["ACCOUNT", ">BALANCE", "", ""]);
+    let total = sections.values().map(|spool| spool.rows).sum();
+    let mut done = 0;
     let columns = &COLUMNS[..COLUMNS.len() - usize::from(!sections.values().any(|spool| spool.has_frozen))];
     match format {
         Format::Table => {
-            totals.sums.keys().for_each(|asset| _ = sections.entry(Some(*asset)).or_insert_with(Spool::new))
+            for asset in totals.sums.keys() {
+                _ = sections.entry(Some(*asset)).or_insert_with(Spool::new);
+            }
         }
         Format::Csv => write_row(&mut report.text, columns),
         Format::Json | Format::Jsonl => report.begin_list(&body, "accounts"),

@@ -50,7 +50,9 @@ pub struct ReverseArgs {
 
 pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
-    let (amount, asset, memo) = (args.amount.get(), args.asset.asset, args.memo.memo);
+    let amount = args.amount.get();
+    let asset = args.asset.asset;
+    let memo = args.memo.memo;
     let step = NewStep::Reverse { request: args.payment, step: args.step, amount, asset, memo, force: args.force };
     let reversal = submit::build_step(context, &args.write, step, Form::Single).await;
     if let Err(error) = &reversal

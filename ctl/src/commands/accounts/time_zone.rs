@@ -49,7 +49,9 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
 
 async fn show(context: &Context) -> Result<(), Failure> {
     let calendar = context.node.calendar().await?;
-    calendar.time_zone().into_iter().for_each(caveats::of_zone);
+    if let Some(zone) = calendar.time_zone() {
+        caveats::of_zone(zone);
+    }
     caveats::of_calendar(&calendar);
     let today = calendar.today();
     context.out.result(json!({ "time_zone": calendar.time_zone(), "today": today.to_string() }), || {

@@ -126,7 +126,8 @@ mod tests {
             (" ".repeat(8 << 20), "exceeds"),
         ] {
             let failure = parse(Path::new("f"), text.as_bytes()).expect_err(cause);
-            assert!(failure.message.contains(cause) && failure.exit_code() == 2, "{}", failure.message);
+            assert!(failure.message.contains(cause), "{}", failure.message);
+            assert_eq!(failure.exit_code(), 2, "{}", failure.message);
         }
     }
 }

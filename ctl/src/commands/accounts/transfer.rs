@@ -146,7 +146,9 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         );
     }
     let [from, to, amount] = [args.from, args.to, args.amount].map(Option::unwrap_or_default);
-    let (amount, asset, memo) = (Amount(amount), args.asset.asset, args.memo.memo);
+    let amount = Amount(amount);
+    let asset = args.asset.asset;
+    let memo = args.memo.memo;
     let step = match args.pending {
         // The single verb gives the hold the request's id.
         Some(_) => NewStep::Hold {

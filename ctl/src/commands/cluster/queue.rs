@@ -19,7 +19,11 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
             let object = json!({ "node": node, "leader": leader, "total": total, "requests": requests });
             context.out.result(object, String::new);
         }
-        Format::Jsonl => rows.iter().map(row_json).for_each(json_line),
+        Format::Jsonl => {
+            for row in &rows {
+                json_line(row_json(row));
+            }
+        }
         Format::Table if total == 0 => context.out.tell(&format!("nothing waits at {node}")),
         Format::Table => {
             let cells = rows.iter().flat_map(cells);

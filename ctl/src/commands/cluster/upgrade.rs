@@ -45,7 +45,8 @@ pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure
     let (ref context, mut status) =
         if args.action.is_none() { context.look_up(read).await? } else { (context.clone(), read.await?) };
     let Some(Action::Finalize { force }) = args.action else {
-        let (mut object, mut text) = (status_json(&status), status_text(&status));
+        let mut object = status_json(&status);
+        let mut text = status_text(&status);
         if status.level >= LEVEL_BLINDED
             && let Blinded::Percent(percent) = Blinded::ask(&context.node).await?
         {
@@ -64,7 +65,8 @@ pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure
         }
         false => None,
     };
-    (status.level, status.supported) = (target, target);
+    status.level = target;
+    status.supported = target;
     let mut object = status_json(&status);
     object["changed"] = json!(height.is_some());
     context.out.result(object, || match height {

@@ -318,7 +318,8 @@ async fn relay_remedy(context: &Context) -> Option<String> {
 
 /// Returns the faults that the node reports at once, or else the local relay: a node of 0.4.0 reports none.
 pub async fn active(context: &Context) -> Vec<Finding> {
-    let (node, relay) = (context.node.within(QUERY_TIMEOUT), context.relay.within(QUERY_TIMEOUT));
+    let node = context.node.within(QUERY_TIMEOUT);
+    let relay = context.relay.within(QUERY_TIMEOUT);
     let (status, partition, link) =
         tokio::join!(node.status(), relay.partition(PartitionCommand::Show), relay.link(LinkCommand::Show));
     let mut faults = status.map(|status| status.findings).unwrap_or_default();

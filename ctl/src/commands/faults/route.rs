@@ -78,7 +78,7 @@ fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failu
 
 async fn old_node(context: &Context) -> ApiError {
     let relays = match context.node.status().await {
-        Ok(status) => Vec::from_iter(status.relays.into_iter().map(|relay| relay.address)).join(", "),
+        Ok(status) => status.relays.into_iter().map(|relay| relay.address).collect::<Vec<_>>().join(", "),
         Err(error) => return error,
     };
     let message = format!("the node is too old to pass this on; run the command on the machine of a relay: {relays}");

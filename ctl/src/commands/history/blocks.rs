@@ -96,9 +96,12 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
             line(&row([&height, &time, &hash, &term, &proposer, &requests], columns));
         }
         let Header { height, time_ms, term, proposer, request_count, .. } = &block.header;
-        let (hash, time) = (block.hash().to_string(), when::local(*time_ms));
+        let hash = block.hash().to_string();
+        let time = when::local(*time_ms);
         line(&row([height, &time, &&hash[..16], term, &proposer.as_str(), request_count], columns));
-        requests_text(block, columns).iter().for_each(|text| line(text));
+        for text in &requests_text(block, columns) {
+            line(text);
+        }
     };
     each(context, args.span, args.limit, show).await
 }
@@ -155,7 +158,8 @@ fn row([height, time, hash, term, proposer, requests]: [&dyn Display; 6], column
 
 /// Returns one line per request, or only the first few for a large block.
 fn requests_text(block: &Block, columns: Option<usize>) -> Vec<String> {
-    let (all, indent) = (&block.entries, " ".repeat(10));
+    let all = &block.entries;
+    let indent = " ".repeat(10);
     let request = |Entry { request, outcome }: &Entry| {
         let refused = match outcome {
             Outcome::Committed => String::new(),
@@ -229,8 +233,11 @@ mod tests {
     /// A block with these payments from alice to bob.
     fn block(payments: &[(&str, &str, Outcome)]) -> Block {
         let members = BTreeMap::from([(NodeName::parse("n1").unwrap(), MemberKey([1; 32]))]);
-        let (name, salt) = ("bank".to_owned(), "salt".to_owned());
-        let (engine, accounts, transfers) = (Engine::Raft, Vec::new(), Vec::new());
+        let name = "bank".to_owned();
+        let salt = "salt".to_owned();
+        let engine = Engine::Raft;
+        let accounts = Vec::new();
+        let transfers = Vec::new();
         let assets = BTreeMap::new();
         let genesis = Genesis {
             time_zone: None,
@@ -261,7 +268,8 @@ mod tests {
         let found = requests_text(&block(&[("r1", "rent", Outcome::Committed), ("r2", &long, refused)]), None);
         assert_eq!(found[0], "          transfer  alice -> bob  5  \"rent\"  id r1");
         assert!(found[1].starts_with("          transfer  refused (insufficient_funds): alice -> bob  5  \"é"));
-        assert!(found[1].ends_with('…') && found[1].chars().count() == COLUMNS, "{}", found[1]);
+        assert!(found[1].ends_with('…'), "{}", found[1]);
+        assert!(found[1].chars().count() == COLUMNS, "{}", found[1]);
     }
 
     #[test]

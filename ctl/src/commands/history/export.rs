@@ -76,7 +76,9 @@ pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure>
     };
     let result = write.await;
     report.finish(result).await?;
-    journal.warnings().iter().for_each(|warning| note(&format!("warning: {warning}")));
+    for warning in &journal.warnings() {
+        note(&format!("warning: {warning}"));
+    }
     Ok(())
 }
 

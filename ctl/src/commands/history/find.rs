@@ -53,7 +53,8 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     let span = args.span.on(&calendar);
     let id = args.text.as_deref().and_then(|text| request_id(text.trim().trim_start_matches('#')).ok());
     // Here the global `--by` selects whose payments are wanted.
-    let (text, author) = (args.text.unwrap_or_default().to_lowercase(), context.by.clone());
+    let text = args.text.unwrap_or_default().to_lowercase();
+    let author = context.by.clone();
     let filter = PaymentFilter { search: Search { text, account, author }, amount: args.amount, metadata: args.meta };
     let stream = context.node.payments_stream(filter, span).await?;
     let mut report = ReportOutput::new(context.out, "blocks");
@@ -112,10 +113,22 @@ async fn write(report: &mut ReportOutput, context: &Context, mut stream: Payment
         for payment in &payments {
             let parts = payment.parts.iter();
             match format {
-                Format::Table => parts.for_each(|part| table.row(&mut report.text, row(payment, part))),
+                Format::Table => {
+                    for part in parts {
+                        table.row(&mut report.text, row(payment, part));
+                    }
+                }
                 Format::Csv => csv.payment(&mut report.text, payment),
-                Format::Json => parts.for_each(|part| report.item(PaymentBody::new(payment, part))),
-                Format::Jsonl => parts.for_each(|part| report.json_line(PaymentBody::new(payment, part))),
+                Format::Json => {
+                    for part in parts {
+                        report.item(PaymentBody::new(payment, part));
+                    }
+                }
+                Format::Jsonl => {
+                    for part in parts {
+                        report.json_line(PaymentBody::new(payment, part));
+                    }
+                }
             }
             // Every leg repeats the metadata, so a batch can yield far more text than its own size.
             if report.is_full() && !report.advance(stream.progress()).await {
@@ -144,7 +157,8 @@ async fn write_others(
     mut stream: RequestStream,
 ) -> Result<usize, Failure> {
     let format = context.out.format;
-    let (mut table, mut count) = (Table::new(["ID", "VERB", "OUTCOME", "~WHAT"]), 0);
+    let mut table = Table::new(["ID", "VERB", "OUTCOME", "~WHAT"]);
+    let mut count = 0;
     while let Some(others) = stream.next().await? {
         if count == 0 && !others.is_empty() {
             match format {
@@ -156,8 +170,16 @@ async fn write_others(
         }
         count += others.len();
         match format {
-            Format::Json => others.iter().for_each(|other| report.item(other_json(other))),
-            Format::Jsonl => others.iter().for_each(|other| report.json_line(other_json(other))),
+            Format::Json => {
+                for other in &others {
+                    report.item(other_json(other));
+                }
+            }
+            Format::Jsonl => {
+                for other in &others {
+                    report.json_line(other_json(other));
+                }
+            }
             Format::Table | Format::Csv => {
                 for (other, state) in others.iter().zip(describe::states(&context.node, &others).await?) {
                     table.row(&mut report.text, other_row(other, state));
@@ -176,7 +198,8 @@ async fn write_others(
 
 fn row(payment: &Payment, part: &Part) -> [String; 7] {
     let memo = if part.memo.is_empty() { String::new() } else { format!("{:?}", part.memo) };
-    let (from, to) = (part.from.to_string(), part.to.to_string());
+    let from = part.from.to_string();
+    let to = part.to.to_string();
     // Each step of a transaction is a row, and a refund must not look like its sale.
     let verb = if payment.reverses.is_some() { "refund" } else { describe::verb(payment.verb) };
     let verb = format!("{verb}{}", if part.is_forced { " (forced)" } else { "" });
@@ -192,6 +215,7 @@ fn other_json(Moved { height, index, time_ms, entry, .. }: &Moved) -> Value {
 }
 
 fn other_row(Moved { entry, .. }: &Moved, state: String) -> [String; 4] {
-    let (request, what) = (&entry.request, describe::about(&entry.request.operation).join("; "));
+    let request = &entry.request;
+    let what = describe::about(&entry.request.operation).join("; ");
     [request.id.to_string(), describe::verb(request.verb()).to_owned(), state, what]
 }

@@ -69,7 +69,7 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
         request.date.filter(|date| *date != day).map(|date| format!(" (the request asked for the value date {date})"));
     lines.push(format!("date     {day}{}", asked.unwrap_or_default()));
     if !summary.amounts.is_empty() {
-        let amounts = Vec::from_iter(summary.amounts.iter().map(Money::to_string)).join(" and ");
+        let amounts = summary.amounts.iter().map(Money::to_string).collect::<Vec<_>>().join(" and ");
         lines.push(format!("payment  {amounts}, {}", summary.state.name().to_lowercase()));
         lines.extend(caveats.iter().map(|sentence| format!("         {sentence}")));
     }
@@ -121,7 +121,8 @@ fn status(hold: &Hold) -> String {
         (Some(by), Some((height, time_ms))) => format!("by {by}, block {height}, {}", when::local(time_ms)),
         _ => String::new(),
     };
-    let (captured, expiry) = (amount.asset.tell((*posted).into()), when::local(*expires_ms));
+    let captured = amount.asset.tell((*posted).into());
+    let expiry = when::local(*expires_ms);
     match status {
         PendingStatus::Pending if *posted > 0 => format!("captured {captured} so far; {amount} held until {expiry}"),
         // The request shows the amount that was held at first.

@@ -41,7 +41,8 @@ pub async fn run(context: &mut Context, args: PendingArgs) -> Result<(), Failure
 
 /// Writes page after page, for programs.
 async fn write_all(report: &mut ReportOutput, context: &Context, account: Option<&Account>) -> Result<(), Failure> {
-    let (format, name) = (context.out.format, account.map(ToString::to_string));
+    let format = context.out.format;
+    let name = account.map(ToString::to_string);
     let mut page = context.node.held(name.clone(), None).await?;
     match format {
         Format::Csv => write_row(&mut report.text, &COLUMNS),
@@ -77,7 +78,8 @@ async fn write_all(report: &mut ReportOutput, context: &Context, account: Option
 }
 
 async fn print_table(context: &Context, account: Option<&Account>) -> Result<(), Failure> {
-    let (mut rows, mut after) = (Vec::new(), None);
+    let mut rows = Vec::new();
+    let mut after = None;
     let Held { height, time_ms, .. } = loop {
         let mut page = context.node.held(account.map(ToString::to_string), after).await?;
         rows.append(&mut page.rows);
@@ -95,7 +97,7 @@ async fn print_table(context: &Context, account: Option<&Account>) -> Result<(),
             (*posted > 0).then(|| format!("{} captured so far", amount.asset.tell((*posted).into()))),
             not_by.as_ref().map(|author| format!("needs approval by someone other than {author}")),
         ];
-        let status = Vec::from_iter(notes.into_iter().flatten()).join(", ");
+        let status = notes.into_iter().flatten().collect::<Vec<_>>().join(", ");
         [id.to_string(), from.to_string(), to.to_string(), amount.to_string(), when::local(*expires_ms), status]
     });
     context.out.tell(&table(["ID", "FROM", "TO", ">AMOUNT", "EXPIRES", "STATUS"], cells));

@@ -40,7 +40,9 @@ pub struct CaptureArgs {
 }
 
 pub async fn capture(context: &mut Context, args: CaptureArgs) -> Result<(), Failure> {
-    let (amount, asset, memo) = (args.amount.get(), args.asset.asset, args.memo.memo);
+    let amount = args.amount.get();
+    let asset = args.asset.asset;
+    let memo = args.memo.memo;
     let step = NewStep::Post { hold: args.hold, amount, asset, memo, is_final: Some(!args.partial) };
     send_step(context, args.write, args.date, step, Form::Single).await
 }
@@ -73,7 +75,8 @@ pub struct AdjustArgs {
 }
 
 pub async fn adjust(context: &mut Context, args: AdjustArgs) -> Result<(), Failure> {
-    let (amount, asset) = (args.amount.get(), args.asset.asset);
+    let amount = args.amount.get();
+    let asset = args.asset.asset;
     let step = NewStep::Adjust { hold: args.hold, amount, asset, expires_in_s: args.expires_in.map(|_| 1) };
     let mut built = build_step(context, &args.write, step, Form::Single).await?;
     // The flag has milliseconds, and a step in JSON only seconds.

@@ -44,7 +44,8 @@ pub fn from_file(path: Option<&Path>, height: u64) -> Result<Option<Checkpoint>,
     if checkpoint.head.size > height {
         return Ok(Some(checkpoint));
     }
-    let (size, path) = (checkpoint.head.size, path.display());
+    let size = checkpoint.head.size;
+    let path = path.display();
     let message =
         format!("{path} covers only {}, but the proof is for the block at height {height}", counted(size, "block"));
     Err(Failure::usage("bad_range", message).hint("use a newer checkpoint"))

@@ -54,7 +54,8 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
         Some(path) => {
             let new = files::checkpoint(path)?;
             if new.head.size < old.head.size {
-                let (old, new) = (old.head.size, new.head.size);
+                let old = old.head.size;
+                let new = new.head.size;
                 let message = format!("the first checkpoint covers {old} blocks, but the second only {new}");
                 return Err(Failure::usage("bad_range", message).hint("pass the older checkpoint first"));
             }
@@ -68,7 +69,8 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
     let proof = extends(&context.node, &old.head, new).await?;
     let context =
         if freshness.is_some_and(|freshness| freshness.is_stale()) { context.stale().await? } else { context.clone() };
-    let (Head { size, root, .. }, text) = (&proof.new.head, proof.to_string());
+    let Head { size, root, .. } = &proof.new.head;
+    let text = proof.to_string();
     let object = json!({ "old_size": old.head.size, "size": size, "root": root.to_string(), "proof": text });
     context.out.file(object, &text);
     Ok(())

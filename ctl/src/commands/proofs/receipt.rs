@@ -40,7 +40,8 @@ pub struct ReceiptArgs {
 
 pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure> {
     files::check_distinct(args.request_out.as_deref(), "--checkpoint", args.checkpoint.as_deref())?;
-    let (node, id) = (&context.node, request_id(&args.id)?);
+    let node = &context.node;
+    let id = request_id(&args.id)?;
     let account = args.account.as_deref().map(account).transpose()?;
     let found = context.answer(node.look_up(&id)).await?;
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;

@@ -46,7 +46,8 @@ pub fn run(context: &Context, args: VerifyConsistencyArgs) -> Result<(), Failure
     }
     let proof = read()?;
     let signers = proof.check(&old.head, Some(&keys)).map_err(|error| explained(&proof, fail(error)))?;
-    let (old, new) = (&old.head, &proof.new.head);
+    let old = &old.head;
+    let new = &proof.new.head;
     let sentence = format!(
         "the chain of {} begins with the {} of the older checkpoint",
         counted(new.size, "block"),

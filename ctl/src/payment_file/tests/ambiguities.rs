@@ -66,7 +66,8 @@ fn split_without_evidence_shows_both_readings() {
         warning.contains("line 2: \"12,50\" is read as 12.00 EUR with the id \"50\", but may be 12.50 EUR"),
         "{warning}"
     );
-    assert!(warning.contains("line 3: \"1,250\" is read as 1.00 EUR") && warning.contains("1250.00 EUR"), "{warning}");
+    assert!(warning.contains("line 3: \"1,250\" is read as 1.00 EUR"), "{warning}");
+    assert!(warning.contains("1250.00 EUR"), "{warning}");
     for file in [
         "a,b,9,98\na,c,19,99\n",
         "a,b,12,1\na,b,7,2\n",
@@ -86,7 +87,8 @@ fn split_without_evidence_shows_both_readings() {
     let legs = priced(&linked::SCHEMA, asset("EUR", 2), b"from,to,amount,id\na,b,12,50\na,c,1,250\n", &[]);
     assert!(legs.expect("as released").ambiguities.text().contains("may be 1250.00 EUR"));
     let many = ambiguities(&(1..=500).map(|id| format!("a,b,{id},{id}\n")).collect::<String>());
-    assert!(many.contains("500 rows in total") && many.lines().count() == 12, "{many}");
+    assert!(many.contains("500 rows in total"), "{many}");
+    assert_eq!(many.lines().count(), 12, "{many}");
 }
 
 #[test]

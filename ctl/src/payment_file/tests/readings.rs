@@ -132,7 +132,10 @@ fn foreign_currency_is_refused_unless_it_has_its_own_amount() {
     }
     let is_paid =
         |code, name| read_as(&batch::SCHEMA, asset(code, 2), file(("Valuta", name)).as_bytes(), "--from a").is_ok();
-    assert!(is_paid("NOK", "Kr") && is_paid("ISK", "Kr") && is_paid("CAD", "Dollars") && !is_paid("CAD", "US Dollar"));
+    assert!(is_paid("NOK", "Kr"));
+    assert!(is_paid("ISK", "Kr"));
+    assert!(is_paid("CAD", "Dollars"));
+    assert!(!is_paid("CAD", "US Dollar"));
     payout_needs("b,5.00,x,USD\n", "--columns to,amount,id,memo,date", "x a b 5.00 [USD]");
 }
 

@@ -141,7 +141,8 @@ pub fn restrict_mode(path: &Path) -> Option<String> {
     if mode & !PRIVATE_MODE == 0 {
         return None;
     }
-    let (narrowed, path) = (fs::set_permissions(path, Permissions::from_mode(PRIVATE_MODE)), path.display());
+    let narrowed = fs::set_permissions(path, Permissions::from_mode(PRIVATE_MODE));
+    let path = path.display();
     Some(match narrowed {
         Ok(()) => format!("this node's private key {path} had mode {mode:04o}; changed it to {PRIVATE_MODE:04o}"),
         Err(error) => {

@@ -14,7 +14,8 @@ fn new_key_is_private_and_keeps_previous_keys() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
     let failure = load(&path).expect_err("there is none");
-    assert!(failure.exit_code() == 2 && failure.to_string().contains("--new-key"), "{failure}");
+    assert_eq!(failure.exit_code(), 2, "{failure}");
+    assert!(failure.to_string().contains("--new-key"), "{failure}");
     let keys: Vec<_> = (0..10).map(|_| public(&renew(&path).expect("created"))).collect();
     assert_eq!(mode(&path), 0o600);
     let known: Vec<_> = load(&path).expect("read").iter().map(public).collect();
@@ -61,7 +62,8 @@ fn corrupt_key_file_is_detected_without_leaking_the_secret() {
         fs::write(&path, bytes).expect("written");
         let failure = load(&path).expect_err("corrupt");
         let text = failure.to_string();
-        assert!(text.contains("restore it from a backup") && !text.contains(&secret[4..]), "{text}");
+        assert!(text.contains("restore it from a backup"), "{text}");
+        assert!(!text.contains(&secret[4..]), "{text}");
     };
     for bit in 0..good.len() * 8 {
         let mut bytes = good.clone();

@@ -27,8 +27,11 @@ pub struct Imported {
 impl Imported {
     /// Renders the result for `--output`.
     pub fn report(&self, config: &Config, output: Output) -> String {
-        let (dir, node, state) = (config.node.data_dir.display(), &config.node.id, &self.state);
-        let (height, head) = (self.height, state.tip().hash);
+        let dir = config.node.data_dir.display();
+        let node = &config.node.id;
+        let state = &self.state;
+        let height = self.height;
+        let head = state.tip().hash;
         match output {
             Output::Table => {
                 format!("Created the data directory {dir} for node {node} at height {height}, head {head}")
@@ -72,7 +75,8 @@ fn fill(
             genesis.cluster_id
         )));
     }
-    let (mut writer, mut progress) = (ChainWriter::create(dir, config, genesis)?, ProgressLine::new("imported", None));
+    let mut writer = ChainWriter::create(dir, config, genesis)?;
+    let mut progress = ProgressLine::new("imported", None);
     loop {
         let mut looked_up = Ok(());
         let next =

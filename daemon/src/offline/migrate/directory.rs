@@ -93,7 +93,8 @@ impl OldMeta {
     }
 
     fn decode(mut bytes: &[u8]) -> Option<Self> {
-        let (cluster_id, incarnation) = (Hash(take(&mut bytes)?), number(&mut bytes)?);
+        let cluster_id = Hash(take(&mut bytes)?);
+        let incarnation = number(&mut bytes)?;
         let [is_rejoining, _name_length] = take(&mut bytes)?;
         let node = String::from_utf8(bytes.to_vec()).ok()?;
         Some(Self { cluster_id, node, is_rejoining: is_rejoining != 0, incarnation })
@@ -128,7 +129,8 @@ impl OldDirectory {
     /// Visits every block of the log, including those that the node did not know to be committed: the leader may have
     /// acknowledged them.
     pub fn each_block(&self, mut each: impl FnMut(&[u8]) -> Result<(), Failure>) -> Result<LogEnd, Failure> {
-        let (mut end, mut next) = (LogEnd::default(), 0);
+        let mut end = LogEnd::default();
+        let mut next = 0;
         self.each_record(|index, bytes| {
             // A corrupt record at the very end is a torn write. Anywhere else, it leaves a gap that is reported below.
             let Some(record) = OldRecord::decode(index, bytes) else { return Ok(()) };
@@ -138,7 +140,9 @@ impl OldDirectory {
             if index == self.watermark.last_index && record.digest != self.watermark.last_digest {
                 return Err(corrupt(&self.path, &format!("record {index} is not the one that the node synced")));
             }
-            (end.term, end.index, next) = (record.term, index, index + 1);
+            end.term = record.term;
+            end.index = index;
+            next = index + 1;
             end.unconfirmed_blocks += u64::from(record.block.is_some() && index > self.watermark.committed);
             record.block.map_or(Ok(()), &mut each)
         })?;
@@ -151,7 +155,8 @@ impl OldDirectory {
 
     /// Joins the rows `r` ‖ index u64 ‖ part u16 of each record.
     fn each_record(&self, mut each: impl FnMut(u64, &[u8]) -> Result<(), Failure>) -> Result<(), Failure> {
-        let (mut current, mut bytes) = (0, Vec::new());
+        let mut current = 0;
+        let mut bytes = Vec::new();
         for row in self.rows.scan(b"r", b"s").map_err(of_store)? {
             let (key, value) = row.map_err(of_store)?;
             let Some(index) = key.strip_prefix(b"r").and_then(|mut key| number(&mut key)) else { continue };
@@ -171,9 +176,11 @@ impl OldDirectory {
 impl Watermark {
     fn decode(page: &[u8]) -> Option<Self> {
         let mut slot = checked(page.get(..WATERMARK_SLOT_BYTES)?)?.strip_prefix(WATERMARK_MAGIC)?;
-        let (sequence, incarnation) = (number(&mut slot)?, number(&mut slot)?);
+        let sequence = number(&mut slot)?;
+        let incarnation = number(&mut slot)?;
         let _term_and_vote: [u8; 10] = take(&mut slot)?;
-        let (last_index, last_digest) = (number(&mut slot)?, Hash(take(&mut slot)?));
+        let last_index = number(&mut slot)?;
+        let last_digest = Hash(take(&mut slot)?);
         Some(Self { sequence, incarnation, last_index, last_digest, committed: number(&mut slot)? })
     }
 }
@@ -181,7 +188,8 @@ impl Watermark {
 impl<'a> OldRecord<'a> {
     /// Term u64 ‖ kind u8 ‖ length u32 ‖ digest ‖ block.
     fn decode(index: u64, mut bytes: &'a [u8]) -> Option<Self> {
-        let (head, digest) = (take::<13>(&mut bytes)?, Hash(take(&mut bytes)?));
+        let head = take::<13>(&mut bytes)?;
+        let digest = Hash(take(&mut bytes)?);
         let is_intact = Hash::of(&[RECORD_DOMAIN, &index.to_be_bytes(), &head, bytes]) == digest;
         is_intact.then_some(Self { term: number(&mut &head[..])?, digest, block: (head[8] == 1).then_some(bytes) })
     }

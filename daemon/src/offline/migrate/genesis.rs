@@ -24,7 +24,9 @@ pub fn convert(
 ) -> Result<GenesisBlock, Failure> {
     let entries = &old.genesis.entries;
     let requests: Vec<_> = entries[1..].iter().map(|entry| renames.apply(entry.request.clone())).collect();
-    let (mut accounts, mut balances, mut transfers) = (Vec::new(), BTreeMap::new(), Vec::new());
+    let mut accounts = Vec::new();
+    let mut balances = BTreeMap::new();
+    let mut transfers = Vec::new();
     for request in &requests {
         match &request.operation {
             Operation::Open { account, .. } => accounts.push(account),

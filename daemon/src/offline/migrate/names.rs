@@ -120,10 +120,14 @@ impl Renames {
             | Operation::Credit { account: name, .. }
             | Operation::Debit { account: name, .. } => account(name),
             Operation::Transfer { from, to, .. } | Operation::Pending { from, to, .. } => {
-                [from, to].into_iter().for_each(account);
+                account(from);
+                account(to);
             }
             Operation::Linked { legs } => {
-                legs.iter_mut().flat_map(|leg| [&mut leg.from, &mut leg.to]).for_each(account)
+                for leg in legs {
+                    account(&mut leg.from);
+                    account(&mut leg.to);
+                }
             }
             Operation::Put { key, .. } => rename(&self.keys, key),
             Operation::Post { pending, .. } | Operation::Void { pending } => id(pending),

@@ -15,7 +15,8 @@ impl Parameters {
     pub fn of(genesis: &Block) -> Option<Self> {
         let Operation::Put { key, value } = &genesis.entries.first()?.request.operation else { return None };
         let mut rest = &value[..];
-        let (name, salt) = (text(&mut rest)?, text(&mut rest)?);
+        let name = text(&mut rest)?;
+        let salt = text(&mut rest)?;
         let members = (0..*rest.split_off_first()?).map(|_| text(&mut rest)).collect::<Option<_>>()?;
         let header = [&[genesis.header.difficulty][..], &genesis.header.time_ms.to_be_bytes()].concat();
         (key == GENESIS_KEY && rest == header).then(|| Self { bytes: value.clone(), name, members, salt })

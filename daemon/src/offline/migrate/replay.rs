@@ -25,7 +25,8 @@ pub fn replay(
     renames: &Renames,
     writer: &mut ChainWriter,
 ) -> Result<(), Failure> {
-    let (mut chain, mut holds) = (ChainChecker::default(), FinishedHolds::default());
+    let mut chain = ChainChecker::default();
+    let mut holds = FinishedHolds::default();
     let mut progress = ProgressLine::new("migrated", Some(survey.head.height));
     source.each_block(|old| {
         chain.push(&old).map_err(|why| source.invalid(why))?;
@@ -66,7 +67,9 @@ fn compare_outcomes(old: &Block, new: &Block) -> Result<(), String> {
 
 /// Adds the new state to `tree` under its old names and in its old encoding.
 fn old_state_root(state: &State, survey: &ChainSummary, renames: &Renames, mut tree: Smt) -> Hash {
-    let (account, key, id) = (inverse(&renames.accounts), inverse(&renames.keys), inverse(&renames.ids));
+    let account = inverse(&renames.accounts);
+    let key = inverse(&renames.keys);
+    let id = inverse(&renames.ids);
     // First, because a later put of this key replaces it.
     let mut leaves = vec![(value_key(GENESIS_KEY), Hash::of(&[&survey.parameters.bytes]))];
     let values = state.values().filter(|(name, _)| !name.starts_with(b"raftbank/"));

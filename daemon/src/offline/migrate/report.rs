@@ -104,17 +104,19 @@ impl MigrationReport {
     }
 
     fn table(&self) -> String {
-        let (dir, node) = (self.data_dir.display(), &self.node);
+        let dir = self.data_dir.display();
+        let node = &self.node;
         let mut rows = survey_rows(&self.old);
         if self.comparison.members.len() > 1 {
-            rows.push(("compared", Vec::from_iter(self.comparison.members.iter().cloned()).join(", ")));
+            rows.push(("compared", self.comparison.members.iter().cloned().collect::<Vec<_>>().join(", ")));
         }
         if !self.comparison.is_complete && self.warning().is_none() {
             rows.push(("caution", "this is complete only if nothing was written after the checkpoint".to_owned()));
         }
         rows.push(("new cluster", self.cluster_id.to_string()));
         rows.push(("new head", self.tip.hash.to_string()));
-        let (accounts, holds) = (self.accounts, self.open_holds);
+        let accounts = self.accounts;
+        let holds = self.open_holds;
         rows.push(("verified", format!("every outcome and value, {accounts} accounts, {holds} open holds")));
         rows.extend(self.renamed().into_iter().map(|text| ("renamed", text)));
         rows.extend(self.created.iter().map(|path| ("created", path.display().to_string())));

@@ -31,7 +31,8 @@ pub fn check_target(config: &Config, config_file: &Path, old: &Path) -> Result<(
     }
     let absolute = std::path::absolute(dir).unwrap_or_else(|_| dir.clone());
     if directory::is_format3(old) && absolute.ancestors().any(is_old) {
-        let (dir, old) = (dir.display(), old.display());
+        let dir = dir.display();
+        let old = old.display();
         return Err(Failure::Usage(format!("node.data_dir = \"{dir}\" must not be inside the old directory {old}")));
     }
     Ok(())
@@ -39,7 +40,9 @@ pub fn check_target(config: &Config, config_file: &Path, old: &Path) -> Result<(
 
 /// The shell commands that migrate a configuration's own data directory.
 pub fn commands(dir: &Path, config_file: &Path) -> String {
-    let (aside, dir, config) = (quoted(&aside(dir)), quoted(dir), quoted(config_file));
+    let aside = quoted(&aside(dir));
+    let dir = quoted(dir);
+    let config = quoted(config_file);
     format!("mv {dir} {aside} && raftbankd --migrate {aside} --config {config}")
 }
 

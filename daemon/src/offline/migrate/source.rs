@@ -31,7 +31,8 @@ impl Source {
         if kind.is_dir() {
             return Ok(Self::Directory(Box::new(OldDirectory::open(path, &scratch.0.join("source"))?)));
         }
-        let (mut export, mut file) = (File::open(path).map_err(unreadable)?, path.to_owned());
+        let mut export = File::open(path).map_err(unreadable)?;
+        let mut file = path.to_owned();
         if !kind.is_file() {
             file = scratch.0.join("export");
             let copied = File::create(&file).and_then(|mut copy| io::copy(&mut export, &mut copy));

@@ -30,8 +30,11 @@ pub struct ChainSummary {
 impl ChainSummary {
     /// Fails unless the blocks form a chain that contains `checkpoint`.
     pub fn of(source: &Source, checkpoint: Option<&Head>) -> Result<Self, Failure> {
-        let (mut chain, mut names, mut requests) = (ChainChecker::default(), Names::default(), 0);
-        let (mut genesis, mut checkpoint_root) = (None, None);
+        let mut chain = ChainChecker::default();
+        let mut names = Names::default();
+        let mut requests = 0;
+        let mut genesis = None;
+        let mut checkpoint_root = None;
         let mut progress = ProgressLine::new("verified", None);
         let end = source.each_block(|block| {
             chain.push(&block).map_err(|why| source.invalid(why))?;
@@ -55,8 +58,9 @@ impl ChainSummary {
         if node.as_ref().is_some_and(|(meta, _)| meta.cluster_id != chain.cluster_id) {
             return Err(source.invalid("its log belongs to another cluster than its file `meta`"));
         }
-        let (path, log_root, checkpoint_size) =
-            (source.path().to_owned(), chain.log.root(), checkpoint.map(|head| head.size));
+        let path = source.path().to_owned();
+        let log_root = chain.log.root();
+        let checkpoint_size = checkpoint.map(|head| head.size);
         let survey = Self { path, node, genesis, parameters, head, log_root, requests, names, checkpoint_size };
         checkpoint.map_or(Ok(()), |checkpoint| survey.check_contains(checkpoint, checkpoint_root))?;
         Ok(survey)
@@ -64,7 +68,8 @@ impl ChainSummary {
 
     /// `root` is that of the log tree at the checkpoint's size, if the chain is that long.
     fn check_contains(&self, checkpoint: &Head, root: Option<Hash>) -> Result<(), Failure> {
-        let (path, cluster_id) = (self.path.display(), self.genesis.hash());
+        let path = self.path.display();
+        let cluster_id = self.genesis.hash();
         if checkpoint.cluster_id != cluster_id {
             let other = checkpoint.cluster_id;
             return Err(Failure::Usage(format!(
@@ -97,7 +102,9 @@ pub struct ChainChecker {
 impl ChainChecker {
     /// Appends the next block, or returns why it is invalid.
     pub fn push(&mut self, block: &Block) -> Result<(), String> {
-        let (header, hash, height) = (&block.header, block.hash(), self.log.size());
+        let header = &block.header;
+        let hash = block.hash();
+        let height = self.log.size();
         if header.height != height {
             return Err(format!("block {height} is missing; block {} is in its place", header.height));
         }

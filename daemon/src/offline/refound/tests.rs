@@ -18,13 +18,15 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let summary = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap();
     let expected = Expected { cluster_id: fixture.genesis.cluster_id, node: fixture.config.node.id.clone() };
     let (store, _reader, opened) = SledStore::open(dir, &expected).unwrap();
-    let (state, genesis) = (opened.state, fixture.genesis.cluster_id);
+    let state = opened.state;
+    let genesis = fixture.genesis.cluster_id;
     assert_eq!((state.tip().height, state.cluster_id()), (41, genesis));
     assert!(state.accounts().eq(before.accounts()));
     let members: Vec<MemberNumber> = state.members().iter().map(|(number, _)| number).collect();
     assert_eq!((members, opened.meta.number), (vec![1], 1));
     let identity = state.members().identity(genesis);
-    assert!(identity != genesis && summary.contains(&identity.to_string()), "{summary}");
+    assert!(identity != genesis, "{summary}");
+    assert!(summary.contains(&identity.to_string()), "{summary}");
     store.close().unwrap();
 
     let old = dir.with_file_name("data.before-refounding");
@@ -56,7 +58,8 @@ fn genesis_only_chain_has_nothing_to_recover() {
     let fixture = fixture();
     import(&fixture.config, &fixture.genesis, &write_export(&fixture, &chain(&fixture.genesis, 0).0)).unwrap();
     let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap_err();
-    assert!(failure.exit_code() == 2 && failure.to_string().contains("nothing to recover"), "{failure}");
+    assert_eq!(failure.exit_code(), 2, "{failure}");
+    assert!(failure.to_string().contains("nothing to recover"), "{failure}");
     assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 2, "the export and the data directory");
 }
 
@@ -79,7 +82,8 @@ fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
             swap::step(dir, &kept).unwrap();
         }
         if swap::step(dir, &kept).unwrap() == swap::Swap::Finished {
-            assert!(!is_interrupted(dir) && steps > 8, "{steps} steps");
+            assert!(!is_interrupted(dir), "{steps} steps");
+            assert!(steps > 8, "{steps} steps");
             return;
         }
 
@@ -91,7 +95,8 @@ fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
         assert!(failure.to_string().contains("repeat `raftbankd --refound`"), "{failure}");
 
         let summary = resume(config, Caller::Operator).unwrap();
-        assert!(summary.contains(&identity.to_string()) && summary.contains("at block 4"), "{summary}");
+        assert!(summary.contains(&identity.to_string()), "{summary}");
+        assert!(summary.contains("at block 4"), "{summary}");
         assert_eq!(SledStore::open_copy(&kept).unwrap().opened.meta, old);
         fs::remove_dir_all(dir).unwrap();
         fs::remove_dir_all(&kept).unwrap();

@@ -51,7 +51,8 @@ fn catch_signals() -> std::io::Result<Arc<AtomicBool>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let flag = Arc::new(AtomicBool::new(false));
     for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
-        let (mut signal, flag) = (runtime.block_on(async { signal(kind) })?, Arc::clone(&flag));
+        let mut signal = runtime.block_on(async { signal(kind) })?;
+        let flag = Arc::clone(&flag);
         runtime.spawn(async move {
             signal.recv().await;
             flag.store(true, Ordering::Relaxed);

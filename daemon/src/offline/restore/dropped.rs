@@ -72,7 +72,8 @@ impl Dropped {
     pub fn push(&mut self, block: &Block) -> Result<(), Failure> {
         let Summary { ids, freezes, periods, .. } = &mut self.summary;
         for entry in &block.entries {
-            let (height, id) = (block.header.height, &entry.request.id);
+            let height = block.header.height;
+            let id = &entry.request.id;
             ids.push(|| id.clone());
             let (list, command, argument) = match &entry.request.operation {
                 _ if entry.outcome != Outcome::Committed => continue,
@@ -100,7 +101,8 @@ impl Dropped {
             Some(file) => file,
             none => none.insert(BufWriter::new(File::create(path)?)),
         };
-        let (height, time_ms) = (block.header.height, block.header.time_ms);
+        let height = block.header.height;
+        let time_ms = block.header.time_ms;
         block.entries.iter().try_for_each(|entry| {
             writeln!(file, r#"{{"height":{height},"time_ms":{time_ms},"request":{}}}"#, entry_json(entry))
         })

@@ -122,9 +122,14 @@ fn replay(
         dropped.skip(next, survey.end.saturating_add(1));
         Ok(())
     })?;
-    let (state, mut totals) = (writer.state(), Totals::default());
-    state.accounts().for_each(|(_, account)| totals.add(account));
-    let (tip, level, dropped) = (state.tip().clone(), state.level(), dropped.finish()?);
+    let state = writer.state();
+    let mut totals = Totals::default();
+    for (_, account) in state.accounts() {
+        totals.add(account);
+    }
+    let tip = state.tip().clone();
+    let level = state.level();
+    let dropped = dropped.finish()?;
     let tokens = tokens::valid(state, &revoked_later);
     let copy = plan.copy.as_deref().map(|dir| CopyUse::new(dir, start.height)).transpose()?;
     Ok((writer, Replayed { plan, copy, tip, level, requests, totals, dropped, last_read, tokens }))

@@ -92,7 +92,8 @@ impl Plan {
         };
         if goes_further && survey.obstacle.is_some() {
             let unauthenticated = limit(intact).map(|limit| format!("\nthat restore is not authenticated: {limit}"));
-            let (offer, rest) = (offer(intact, unauthenticated.is_none()), unauthenticated.unwrap_or_default());
+            let offer = offer(intact, unauthenticated.is_none());
+            let rest = unauthenticated.unwrap_or_default();
             return Err(refuse(format!("{obstacle}\nthe last good block is {offer}{rest}")));
         }
         let height = match cut {

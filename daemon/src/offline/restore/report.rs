@@ -71,7 +71,8 @@ impl Replayed {
         if output == Output::Json {
             return self.json(None).to_string();
         }
-        let (height, time) = (self.tip.height, utc_seconds(self.tip.time_ms));
+        let height = self.tip.height;
+        let time = utc_seconds(self.tip.time_ms);
         let result = format!("dry run: the backup restores up to block {height}, made at {time}; nothing was changed");
         [self.details(None), vec![result]].concat().join("\n")
     }
@@ -115,7 +116,8 @@ impl Replayed {
     /// The long list of ids comes first, so that the rest stays on the screen.
     fn details(&self, data_dir: Option<&Path>) -> Vec<String> {
         let Self { plan, tip, requests, totals, dropped, .. } = self;
-        let (survey, mut lines) = (&plan.survey, Vec::new());
+        let survey = &plan.survey;
+        let mut lines = Vec::new();
         list(&mut lines, "requests", "A retry with one of these ids executes again", &dropped.ids, ToString::to_string);
         if let Some(dir) = data_dir.filter(|_| dropped.ids.count > 0) {
             let file = dir.join(FILE_NAME);
@@ -126,10 +128,8 @@ impl Replayed {
         let advice = "Repeat those that still apply, before payments resume";
         list(&mut lines, "freezes and unfreezes", advice, &dropped.freezes, control);
         list(&mut lines, "period closes and reopenings", advice, &dropped.periods, control);
-        let (advice, blocks) = (
-            "Their payments, freezes and period closes cannot be listed: check them against your own records",
-            |(first, last): &(u64, u64)| format!("blocks {first} to {last}"),
-        );
+        let advice = "Their payments, freezes and period closes cannot be listed: check them against your own records";
+        let blocks = |(first, last): &(u64, u64)| format!("blocks {first} to {last}");
         list(&mut lines, "ranges that cannot be read", advice, &dropped.unreadable, blocks);
         lines.extend(tokens::describe(&self.tokens));
 
@@ -145,7 +145,8 @@ impl Replayed {
         });
         lines.push(format!("requests  {}", grouped(*requests)));
         lines.extend(totals.rows().iter().map(|Total { asset, accounts, positive, negative }| {
-            let (positive, negative) = (asset.tell(*positive), asset.tell(*negative));
+            let positive = asset.tell(*positive);
+            let negative = asset.tell(*negative);
             format!("totals    {positive} and {negative}; accounts: {}", grouped(*accounts))
         }));
         if let Some(Cut::Time(time_ms)) = plan.cut {
@@ -189,7 +190,9 @@ impl Restored {
     /// The result, for `--output`.
     pub fn report(&self, config: &Config, output: Output, caller: Caller) -> String {
         let Self { replayed, identity, is_key_new } = self;
-        let (dir, node, Replayed { plan, tip, level, .. }) = (&config.node.data_dir, &config.node.id, replayed);
+        let dir = &config.node.data_dir;
+        let node = &config.node.id;
+        let Replayed { plan, tip, level, .. } = replayed;
         if output == Output::Json {
             let mut object = replayed.json(Some(dir));
             object["data_dir"] = dir.to_string_lossy().into();

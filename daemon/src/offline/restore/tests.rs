@@ -28,7 +28,9 @@ fn any_name_and_key_take_over_from_any_membership() {
                 continue;
             };
             let mut members = before.clone();
-            changes.iter().for_each(|change| members.change(change, 6).unwrap());
+            for change in &changes {
+                members.change(change, 6).unwrap();
+            }
             let all: Vec<_> =
                 members.iter().map(|(number, member)| (number, &member.name, member.key, member.role)).collect();
             assert_eq!(all, [(number, &node, key, MemberRole::Voter)]);

@@ -43,7 +43,7 @@ pub fn valid(state: &State, revoked_later: &BTreeSet<Vec<u8>>) -> Vec<ValidToken
         }
         by_name.entry(token.name.clone()).or_insert(token).revoked_later |= revoked_later.contains(hash);
     }
-    let mut tokens = Vec::from_iter(by_name.into_values());
+    let mut tokens: Vec<_> = by_name.into_values().collect();
     tokens.sort_by_key(|token| !token.revoked_later);
     tokens
 }

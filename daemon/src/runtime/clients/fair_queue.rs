@@ -108,7 +108,7 @@ mod tests {
             queue.push(connection, Box::new(move || sender.send(connection).unwrap()));
         }
         queue.start();
-        assert_eq!(Vec::from_iter(served.iter().take(7)), [1, 2, 3, 1, 2, 1, 1]);
+        assert_eq!(served.iter().take(7).collect::<Vec<_>>(), [1, 2, 3, 1, 2, 1, 1]);
         queue.push(1, Box::new(move || sender.send(9).unwrap()));
         queue.start();
         assert_eq!(served.recv(), Ok(9));

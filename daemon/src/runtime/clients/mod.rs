@@ -84,7 +84,9 @@ impl Clients {
         if matches!(request, NodeRequest::ExecuteMany { .. } | NodeRequest::ExecuteManyUnless { .. }) {
             self.explained.insert(self.next_token);
         }
-        let (request, state, workers) = (Routed::from(request), node.state(), &self.workers);
+        let request = Routed::from(request);
+        let state = node.state();
+        let workers = &self.workers;
         let head = state.tip().height;
         let refusal = request.route.is_lookup().then(|| node.refusal()).flatten();
         if let Some(error) = refusal.or_else(|| ApiError::unless_reached(head, request.height_min).err()) {
@@ -203,7 +205,8 @@ impl Clients {
             return failed(FailKind::Refused, "unknown_member", format!("unknown member {name:?}"));
         };
         let JoinSettings { secret, genesis } = self.join.clone();
-        let (secret, members) = (secret.to_text().trim_end().to_owned(), node.members().clone());
+        let secret = secret.to_text().trim_end().to_owned();
+        let members = node.members().clone();
         let level = node.state().level();
         let join = Join { node: member.name.clone(), number, level, relays, secret, members, genesis };
         NodeReply::Invitation { text: join.to_string() }

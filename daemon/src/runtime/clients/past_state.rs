@@ -103,7 +103,9 @@ mod tests {
 
     #[test]
     fn builds_a_height_once_and_keeps_only_one_state() {
-        let (cache, alive, builds) = (PastState::empty(), Arc::new(()), Cell::new(0));
+        let cache = PastState::empty();
+        let alive = Arc::new(());
+        let builds = Cell::new(0);
         let prove = |height: u64| {
             let build = || {
                 assert_eq!(Arc::strong_count(&alive), 1, "the older state is freed first");
@@ -124,7 +126,8 @@ mod tests {
         assert!(!cache.end_period());
         assert_eq!(cache.read_or_build(7, || Ok::<_, ()>(()), |()| Ok(())), Ok(()));
         for _ in 0..3 {
-            assert!(cache.end_period() && cache.read(7, |()| ()).is_some());
+            assert!(cache.end_period());
+            assert!(cache.read(7, |()| ()).is_some());
         }
         assert_eq!([cache.end_period(), cache.end_period()], [true, false]);
         assert!(cache.read(7, |()| ()).is_none());

@@ -102,7 +102,9 @@ mod tests {
     }
 
     fn writes(request: &[u8], by: &str) -> [NodeRequest; 3] {
-        let (request, by, timeout_ms) = (request.to_vec(), by.to_owned(), 0);
+        let request = request.to_vec();
+        let by = by.to_owned();
+        let timeout_ms = 0;
         [
             NodeRequest::Write { request: request.clone(), by: by.clone(), timeout_ms },
             NodeRequest::WriteWithBalances { request: request.clone(), by: by.clone(), timeout_ms },
@@ -135,7 +137,8 @@ mod tests {
             }
         }
         let refused = rights.check(&mut writes(&[], "bob")[0], ALICE, false).expect_err("acts for another user");
-        assert!(refused.contains("user alice") && refused.contains("node.gateways"), "{refused}");
+        assert!(refused.contains("user alice"), "{refused}");
+        assert!(refused.contains("node.gateways"), "{refused}");
     }
 
     #[test]
@@ -197,7 +200,8 @@ mod tests {
         {
             let transaction = Transaction::new(vec![Step::Transfer(leg.clone()), last], Vec::new());
             let request = Request::new(id.clone(), Operation::Transaction(Box::new(transaction)));
-            let (request, by) = (request.expect("a request").encode(), String::new);
+            let request = request.expect("a request").encode();
+            let by = String::new;
             let [write, with_balances, _] = writes(&request, "");
             for request in [
                 write,

@@ -118,7 +118,8 @@ impl Workers {
         state: &State,
         to_loop: mpsc::Sender<WorkerEvent>,
     ) -> Self {
-        let (name_order, snapshot) = (Arc::<NameOrder>::default(), state.account_snapshot());
+        let name_order = Arc::<NameOrder>::default();
+        let snapshot = state.account_snapshot();
         let order = Arc::clone(&name_order);
         tokio::task::spawn_blocking(move || order.prepare(&snapshot));
         Self {
@@ -163,7 +164,8 @@ impl Workers {
         work: impl FnOnce(&SledReader, &ClientSink<'_>) -> R + Send + 'static,
     ) {
         self.has_queued.set(true);
-        let (reader, to_loop) = (self.reader.clone(), self.to_loop.clone());
+        let reader = self.reader.clone();
+        let to_loop = self.to_loop.clone();
         let work = move |caller: &ClientSink<'_>| work(&reader, caller).into();
         match pool {
             Pool::Quick(queue) => {
@@ -214,7 +216,8 @@ impl Workers {
 
     /// Proves a balance: at once if the state at that height is in memory, and otherwise after rebuilding it.
     fn prove(&self, account: String, height: u64, is_salted: bool, responder: Responder<NodeReply>, now: &State) {
-        let (head, parsed) = (now.tip().height, Account::parse(&account));
+        let head = now.tip().height;
+        let parsed = Account::parse(&account);
         let prove = move |state: &State| raftbank_query::balance_proof(&account, state, is_salted);
         let immediate = match parsed {
             Err(error) => Some(Err(error.into())),
@@ -248,10 +251,12 @@ impl Workers {
             Listing::Turnover(_) => &self.queries,
             Listing::Current | Listing::Past { .. } | Listing::Totals { .. } => &self.streams,
         };
-        let (snapshot, order) = (state.account_snapshot(), Arc::clone(&self.name_order));
+        let snapshot = state.account_snapshot();
+        let order = Arc::clone(&self.name_order);
         let zone = zone_of(state);
         self.spawn(pool, responder, move |reader, caller| {
-            let (_pinned, height) = (pinned, snapshot.height);
+            let _pinned = pinned;
+            let height = snapshot.height;
             let view = |reader, height| view(reader, height).map(|view| view.in_zone(zone));
             match request {
                 Listing::Page(query) => Ok(listing::page(&snapshot, &order, &query)),
@@ -308,7 +313,8 @@ impl Workers {
     /// Adds an account's metadata as of the height of its balance, and responds.
     pub(super) fn complete_account(&self, mut reply: AccountReply, responder: Responder<NodeReply>) {
         self.spawn(&self.point_reads, responder, move |reader, _| -> Result<_, Error> {
-            let (account, height) = (Account::parse(&reply.balance.account)?, reply.balance.height);
+            let account = Account::parse(&reply.balance.account)?;
+            let height = reply.balance.height;
             let metadata = Source::account_metadata(&view(reader, height)?, &account, height)?;
             reply.metadata = metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
             Ok(NodeReply::Account(reply))
@@ -346,7 +352,8 @@ impl Workers {
             return;
         }
         let Pool::Slow(replays) = &self.replays else { unreachable!("replays are slow") };
-        let (replays, head) = (Arc::clone(replays), node.state().tip().height);
+        let replays = Arc::clone(replays);
+        let head = node.state().tip().height;
         self.spawn(&self.explanations, responder, move |reader, caller| -> Result<_, Error> {
             let view = view(reader, head)?;
             let mut derived =

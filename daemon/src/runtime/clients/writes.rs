@@ -30,7 +30,8 @@ impl Workers {
 
     /// Completes the state machine's reply to a write or a dry run, and sends it.
     pub(super) fn complete_write(&self, mut reply: Box<ExecutedReply>, responder: Responder<NodeReply>, node: &Node) {
-        let (state, height) = (node.state(), reply.written.height);
+        let state = node.state();
+        let height = reply.written.height;
         if reply.is_partial {
             reply.cause = node.refusal_cause((height, reply.written.index)).unwrap_or_default();
         }
@@ -40,7 +41,8 @@ impl Workers {
             responder.finish(&NodeReply::Executed(reply));
             return;
         }
-        let (head, is_recorded) = (state.tip().height, height <= state.tip().height);
+        let head = state.tip().height;
+        let is_recorded = height <= state.tip().height;
         let booked_ms = state.tip().time_ms.max(if is_recorded { 0 } else { raftbank_os::time::now_ms() });
         let zone = zone_of(state);
         self.for_write(height.min(head), responder, move |view| {

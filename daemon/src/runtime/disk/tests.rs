@@ -72,7 +72,8 @@ fn batch(term: u64) -> Batch {
 }
 
 fn spy() -> (Spy, Arc<Mutex<Seen>>, Arc<Mutex<()>>) {
-    let (seen, gate) = (Arc::new(Mutex::new(Seen::default())), Arc::new(Mutex::new(())));
+    let seen = Arc::new(Mutex::new(Seen::default()));
+    let gate = Arc::new(Mutex::new(()));
     (Spy { seen: Arc::clone(&seen), gate: Arc::clone(&gate), fail_write: None, fail_sync: None }, seen, gate)
 }
 
@@ -117,7 +118,8 @@ fn staged_batches_share_one_sync_and_survive_closing() {
     let (spy, seen, _gate) = spy();
     let mut disk = Disk::start(spy).expect("started");
     disk.stage(None, batch(1));
-    assert!(disk.has_staged() && !disk.has_staged_group());
+    assert!(disk.has_staged());
+    assert!(!disk.has_staged_group());
     disk.stage(Some(1), batch(2));
     disk.stage(Some(2), batch(3));
     assert!(disk.has_staged_group());

@@ -45,7 +45,8 @@ impl ChainExport {
     /// The next piece. Only the last one ends with a whole line.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(last) = self.page.last() else { return Ok(None) };
-        let (height, hash) = (last.header.height, last.hash());
+        let height = last.header.height;
+        let hash = last.hash();
         let bytes: usize = self.page.iter().map(|block| block.encode().len()).sum();
         let count = (self.page.len() * PAGE_BYTES / bytes).clamp(1, PAGE_BLOCKS_MAX.min(2 * self.page.len()));
         let mut following = match self.read_after(height, hash, count).await {
@@ -75,7 +76,8 @@ impl ChainExport {
 
     /// Up to `count` blocks that follow the one with this height and hash. None only at the end.
     async fn read_after(&self, height: u64, hash: Hash, count: usize) -> Result<Vec<Block>, ApiError> {
-        let (mut page, mut bytes) = (Vec::new(), 0);
+        let mut page = Vec::new();
+        let mut bytes = 0;
         if height >= self.height_max {
             return Ok(page);
         }

@@ -121,7 +121,8 @@ pub async fn export_body(
             return chain_body(caller, span).await;
         }
     };
-    let (client, download) = (caller.client(), Download::admit(caller)?);
+    let client = caller.client();
+    let download = Download::admit(caller)?;
     client.catch_up().await?;
     let journal = client.journal_stream(format, span, audience).await?.with_account_types(types)?;
     let pieces = stream::try_unfold(journal, |mut journal| async move {
@@ -133,7 +134,8 @@ pub async fn export_body(
 
 async fn chain_body(caller: Caller, span: Span) -> Result<Response, Problem> {
     caller.need(Role::Audit)?;
-    let (client, download) = (caller.client(), Download::admit(caller)?);
+    let client = caller.client();
+    let download = Download::admit(caller)?;
     let chain = ChainExport::open(client, span).await?;
     let pieces =
         stream::try_unfold(chain, |mut chain| async move { Ok(chain.next().await?.map(|piece| (piece, chain))) });

@@ -32,7 +32,8 @@ pub async fn collect(app: &App) -> Registry {
     let nodes = app.nodes.iter().map(|(socket, node)| {
         let node = node.within(DEADLINE);
         // Queries of their own: an older node does not support them, and is up all the same.
-        let (storage, verification) = (node.clone(), node.clone());
+        let storage = node.clone();
+        let verification = node.clone();
         let verification = query(async move { verification.backup_verification().await });
         let health = query(async move { tokio::try_join!(NodeView::read(&node, false), node.diagnose()) });
         let storage = query(async move { Ok((storage.storage().await?, storage.maintenance().await.ok())) });
@@ -42,7 +43,8 @@ pub async fn collect(app: &App) -> Registry {
         let relay = relay.within(DEADLINE);
         (socket.display().to_string(), query(async move { relay.status().await }))
     });
-    let (nodes, relays): (Vec<_>, Vec<_>) = (nodes.collect(), relays.collect());
+    let nodes: Vec<_> = nodes.collect();
+    let relays: Vec<_> = relays.collect();
     let mut samples = Samples::default();
     let mut responses = Vec::new();
     for (at, (socket, task, storage, verification)) in nodes.into_iter().enumerate() {
@@ -57,7 +59,9 @@ pub async fn collect(app: &App) -> Registry {
             }
             if let Ok(Some((storage, maintenance))) = storage.await {
                 samples.storage(&status.node, &storage);
-                maintenance.iter().for_each(|maintenance| samples.maintenance(&status.node, maintenance));
+                if let Some(maintenance) = &maintenance {
+                    samples.maintenance(&status.node, maintenance);
+                }
             }
             if let Ok(Some(last)) = verification.await {
                 samples.backup_verification(&status.node, last);
@@ -213,7 +217,8 @@ impl Samples {
     }
 
     fn backup_verification(&mut self, node: &str, last: Option<BackupVerification>) {
-        let (labels, last) = ([("node", node)], last.filter(|last| last.passed.is_some()));
+        let labels = [("node", node)];
+        let last = last.filter(|last| last.passed.is_some());
         let help = "End of the last verification of a backup in Unix time, or 0";
         let time = seconds(last.map_or(0, |last| last.time_ms), 1e3);
         self.set("node_backup_verification_timestamp_seconds", help, &labels, time);
@@ -241,7 +246,8 @@ impl Samples {
         for member in &diagnosis.members {
             let labels = [node, ("member", member.id.as_str())];
             if let Some(offset_ms) = member.clock_offset_ms.filter(|_| member.reachable) {
-                let (name, help) = ("node_member_clock_offset_seconds", "The member's clock minus the node's");
+                let name = "node_member_clock_offset_seconds";
+                let help = "The member's clock minus the node's";
                 self.set(name, help, &labels, offset_ms as f64 / 1e3);
             }
             if let Some(software) = &member.software {

@@ -100,7 +100,8 @@ fn exposition() -> String {
 
 /// The gateway's own metrics and those of the cluster.
 fn all_metrics() -> String {
-    let (metrics, mut text) = (Metrics::new(), String::new());
+    let metrics = Metrics::new();
+    let mut text = String::new();
     metrics.response(None, 200, Duration::ZERO);
     metrics.witnesses.record("w", 1, None, Duration::ZERO);
     encode(&mut text, metrics.registry()).unwrap();
@@ -112,7 +113,7 @@ fn reference_row(declaration: &str, sample: &str) -> String {
     let (_, kind) = declaration.rsplit_once(' ').unwrap();
     let name = sample.split(['{', ' ']).next().unwrap().trim_end_matches("_sum");
     let pairs = sample.split(['{', '}']).nth(1).unwrap_or_default().split(',');
-    let labels = Vec::from_iter(pairs.filter_map(|pair| Some(format!("`{}`", pair.split_once('=')?.0))));
+    let labels: Vec<_> = pairs.filter_map(|pair| Some(format!("`{}`", pair.split_once('=')?.0))).collect();
     format!("| `{name}` | {kind} | {} |", if labels.is_empty() { "–".to_owned() } else { labels.join(", ") })
 }
 
@@ -125,14 +126,16 @@ fn the_reference_lists_exactly_the_exported_metrics() {
         assert!(text.contains(&format!("# TYPE raftbank_{name} ")), "extend the fixtures to produce {name}");
     }
 
-    let lines = Vec::from_iter(text.lines().filter(|line| !line.starts_with("# UNIT")));
+    let lines: Vec<_> = text.lines().filter(|line| !line.starts_with("# UNIT")).collect();
     let declared = lines.windows(2).filter(|pair| pair[0].starts_with("# TYPE"));
-    let exported = BTreeSet::from_iter(declared.map(|pair| reference_row(pair[0], pair[1])));
+    let exported: BTreeSet<_> = declared.map(|pair| reference_row(pair[0], pair[1])).collect();
     let rows = include_str!("../../../../docs/reference/metrics.md").lines().filter(|line| line.starts_with("| `"));
     let rows = rows.filter(|row| row.starts_with("| `raftbank_") || row.starts_with("| `process_"));
-    let listed = BTreeSet::from_iter(rows.map(|row| row.split_inclusive('|').take(4).collect::<String>()));
-    let (missing, extra) = (Vec::from_iter(exported.difference(&listed)), Vec::from_iter(listed.difference(&exported)));
-    assert!(missing.is_empty() && extra.is_empty(), "docs/reference/metrics.md: add {missing:#?}, remove {extra:#?}");
+    let listed: BTreeSet<_> = rows.map(|row| row.split_inclusive('|').take(4).collect::<String>()).collect();
+    let missing = exported.difference(&listed).collect::<Vec<_>>();
+    let extra = listed.difference(&exported).collect::<Vec<_>>();
+    assert!(missing.is_empty(), "docs/reference/metrics.md: add {missing:#?}, remove {extra:#?}");
+    assert!(extra.is_empty(), "docs/reference/metrics.md: add {missing:#?}, remove {extra:#?}");
 }
 
 #[test]
@@ -166,12 +169,14 @@ fn node_metrics_are_in_seconds_and_bytes() {
     ] {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }
-    assert!(!text.contains("a.b") && !text.contains("round_trip_seconds{node=\"n1\",relay=\"r2\""), "{text}");
+    assert!(!text.contains("a.b"), "{text}");
+    assert!(!text.contains("round_trip_seconds{node=\"n1\",relay=\"r2\""), "{text}");
 }
 
 #[test]
 fn every_metric_that_an_alert_uses_is_exported() {
-    let (text, rules) = (all_metrics(), include_str!("../../../../packaging/monitoring/raftbank.rules.yml"));
+    let text = all_metrics();
+    let rules = include_str!("../../../../packaging/monitoring/raftbank.rules.yml");
     let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let names: BTreeSet<&str> = rules
         .split(|c| !is_name(c))

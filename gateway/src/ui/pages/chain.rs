@@ -115,8 +115,9 @@ async fn block(
     client.check_serving().await?;
     let freshness = app.try_catch_up().await;
     let block = client.current(|| client.block(height)).await.map_err(ErrorPage::of_lookup)?;
-    let (header, next) = (&block.header, from.saturating_add(ROWS_MAX));
-    let mut rows = Vec::from_iter(requests(&block).skip(from).take(ROWS_MAX));
+    let header = &block.header;
+    let next = from.saturating_add(ROWS_MAX);
+    let mut rows: Vec<_> = requests(&block).skip(from).take(ROWS_MAX).collect();
     client.resolve_holds(&mut rows).await?;
     let next_block = match client.status().await?.height > height {
         true => Some(client.block_prefix(height + 1).await?.header.hash()),

@@ -51,7 +51,8 @@ mod tests {
             let text = PAGE.split_once(start).unwrap().1.split_once(end).unwrap().0;
             STANDARD.encode(Hash::of(&[text.as_bytes()]).0)
         };
-        let (script, style) = (hash("<script>", "</script>"), hash("<style>", "</style>"));
+        let script = hash("<script>", "</script>");
+        let style = hash("<style>", "</style>");
         let expected = format!(
             "default-src 'none'; script-src 'sha256-{script}'; style-src 'sha256-{style}'; connect-src 'self'; \
              base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

@@ -63,8 +63,10 @@ impl PaymentForm {
 
     async fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
         let Self { id, from, to, amount, memo, date, how, days } = self;
-        let (id, date) = (request_id(id)?, day(Some(date.trim()).filter(|date| !date.is_empty()))?);
-        let ([from, to, memo], typed) = ([from, to, memo].map(|text| text.trim().to_owned()), ungrouped(amount));
+        let id = request_id(id)?;
+        let date = day(Some(date.trim()).filter(|date| !date.is_empty()))?;
+        let [from, to, memo] = [from, to, memo].map(|text| text.trim().to_owned());
+        let typed = ungrouped(amount);
         let amount = Amount(typed.to_string());
         let step = if how == "hold" || how == "eyes" {
             if date.is_some() {

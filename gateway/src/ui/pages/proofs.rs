@@ -117,7 +117,8 @@ async fn proof(
     visitor: Visitor,
     Query(ProofParams { account, at, file, witnessed }): Query<ProofParams>,
 ) -> Result<Response, ErrorPage> {
-    let (account, at) = (account.trim(), at.trim());
+    let account = account.trim();
+    let at = at.trim();
     let height = (!at.is_empty()).then(|| proof_height(at)).transpose()?;
     let witnessed = witnessed.unwrap_or_else(|| app.witnesses.are_configured());
     match balance_proof(&app, &visitor.caller, account, height, witnessed).await {

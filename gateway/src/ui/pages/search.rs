@@ -56,7 +56,8 @@ async fn search(
         ));
     }
     let cursor = |text: &Option<String>| text.as_deref().map(str::parse::<Position>).transpose();
-    let (tagged_after, scanned_after) = (cursor(&wanted.tagged)?, cursor(&wanted.scanned)?);
+    let tagged_after = cursor(&wanted.tagged)?;
+    let scanned_after = cursor(&wanted.scanned)?;
     let is_first = tagged_after.is_none() && scanned_after.is_none();
     let exact = by_id(&visitor, q).await?;
     let named = if is_first { by_name(&app, &visitor, q).await? } else { None };
@@ -76,8 +77,12 @@ async fn search(
         |row: &Moved| exact.as_ref().is_some_and(|(_, exact)| exact.entry.request.id == row.entry.request.id);
     let sees = |account: &Account| visitor.caller.token.rights.sees(account);
     let is_tagged = |row: &Moved| Matcher::new(&by_value).restricted(&sees, false).matches_row(row);
-    tagged.iter_mut().for_each(|page| page.rows.retain(|row| !is_exact(row)));
-    scanned.iter_mut().for_each(|page| page.rows.retain(|row| !is_exact(row) && !is_tagged(row)));
+    if let Some(page) = &mut tagged {
+        page.rows.retain(|row| !is_exact(row));
+    }
+    if let Some(page) = &mut scanned {
+        page.rows.retain(|row| !is_exact(row) && !is_tagged(row));
+    }
     let is_too_old = tagged.is_none() && scanned.is_none();
     let tagged = tagged.filter(|page| !is_first || !page.rows.is_empty() || page.end.next.is_some());
     let has_others = !is_first || exact.is_some() || named.is_some() || tagged.is_some();
@@ -199,7 +204,8 @@ async fn by_name(app: &App, visitor: &Visitor, q: &str) -> Result<Option<Account
     if Account::parse(q).is_err() {
         return Ok(None);
     }
-    let (rights, any) = (&visitor.caller.token.rights, AccountQuery { limit: ACCOUNTS_MAX, ..AccountQuery::default() });
+    let rights = &visitor.caller.token.rights;
+    let any = AccountQuery { limit: ACCOUNTS_MAX, ..AccountQuery::default() };
     let mut page = app.accounts(AccountQuery { contains: q.to_owned(), ..any.clone() }, rights).await?;
     let is_exact = |name: &Account| name.as_str().eq_ignore_ascii_case(q);
     if page.more > 0 && !page.rows.iter().any(|(name, _)| is_exact(name)) {

@@ -61,8 +61,8 @@ pub fn subject(visitor: &Visitor, entry: &Entry) -> Markup {
     if let Some(name) = operation.managed_account() {
         return account(visitor, name);
     }
-    let mut managed =
-        Vec::from_iter(operation.managed_accounts().filter(|name| visitor.caller.token.rights.sees(name)));
+    let mut managed: Vec<_> =
+        operation.managed_accounts().filter(|name| visitor.caller.token.rights.sees(name)).collect();
     managed.dedup();
     if !managed.is_empty() {
         return html! {

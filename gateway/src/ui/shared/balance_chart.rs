@@ -16,9 +16,11 @@ const DAY_LABELS_MAX: u32 = 3;
 
 /// Draws the balance from the start of `first` to the end of `last`.
 pub fn draw(header: &StatementHeader, points: &[ChartPoint], first: Day, last: Day) -> Markup {
-    let (start, days) = (ordinal(first), ordinal(last).saturating_sub(ordinal(first)) + 1);
+    let start = ordinal(first);
+    let days = ordinal(last).saturating_sub(ordinal(first)) + 1;
     let all = || points.iter().flat_map(|point| [point.low, point.high]).chain([header.opening]);
-    let (low, high) = (all().min().unwrap_or(0), all().max().unwrap_or(0));
+    let low = all().min().unwrap_or(0);
+    let high = all().max().unwrap_or(0);
     let ticks = ticks(low, high);
     let line = line(header.opening, points, start, days, (ticks[0], ticks[ticks.len() - 1]));
     let tell = |units| balance(header.asset, units);
@@ -52,10 +54,12 @@ pub fn draw(header: &StatementHeader, points: &[ChartPoint], first: Day, last: D
 
 /// Two to six round values, equally spaced, that enclose the range and 0.
 pub fn ticks(low: Balance, high: Balance) -> Vec<Balance> {
-    let (low, high) = (low.min(0), high.max(0));
+    let low = low.min(0);
+    let high = high.max(0);
     let round = (0..37).flat_map(|power| [1, 2, 5].map(|digit| digit * Balance::pow(10, power)));
     let step = round.into_iter().find(|step| step * 4 >= high - low).unwrap_or(high - low);
-    let (first, last) = (low.div_euclid(step), (high + step - 1).div_euclid(step));
+    let first = low.div_euclid(step);
+    let last = (high + step - 1).div_euclid(step);
     (first..=last.max(first + 1)).map(|at| at * step).collect()
 }
 
@@ -65,7 +69,8 @@ pub fn ticks(low: Balance, high: Balance) -> Vec<Balance> {
 fn line(opening: Balance, points: &[ChartPoint], start: u32, days: u32, (low, high): (Balance, Balance)) -> String {
     let y = |balance: Balance| 100.0 - 100.0 * (balance - low) as f64 / (high - low) as f64;
     let columns = points.chunk_by(|one, other| one.date == other.date).flat_map(|day| {
-        let (total, mut before) = (day.iter().map(|point| point.movements).sum::<u64>() as f64, 0.0);
+        let total = day.iter().map(|point| point.movements).sum::<u64>() as f64;
+        let mut before = 0.0;
         day.iter().map(move |point| {
             let middle = before + point.movements as f64 / 2.0;
             before += point.movements as f64;
@@ -74,13 +79,15 @@ fn line(opening: Balance, points: &[ChartPoint], start: u32, days: u32, (low, hi
         })
     });
     let mut path = format!("M0 {:.1}", y(opening));
-    for column in Vec::from_iter(columns).chunk_by(|one, other| one.0 == other.0) {
+    for column in columns.collect::<Vec<_>>().chunk_by(|one, other| one.0 == other.0) {
         let (x, &ChartPoint { balance: last, .. }) = column[column.len() - 1];
         let all = column.iter().flat_map(|(_, point)| [point.low, point.high]);
         let extremes = [all.clone().min(), all.max()].into_iter().flatten().filter(|extreme| *extreme != last);
         // Writing to a `String` cannot fail.
         let _ = write!(path, "H{x}");
-        extremes.chain([last]).for_each(|balance| _ = write!(path, "V{:.1}", y(balance)));
+        for balance in extremes.chain([last]) {
+            _ = write!(path, "V{:.1}", y(balance));
+        }
     }
     format!("{path}H{WIDTH}")
 }
@@ -99,7 +106,7 @@ mod tests {
             high: balance,
             balance,
         };
-        super::line(opening, &Vec::from_iter(balances.iter().map(point)), start, days, range)
+        super::line(opening, &balances.iter().map(point).collect::<Vec<_>>(), start, days, range)
     }
 
     #[test]
@@ -124,8 +131,9 @@ mod tests {
 
     #[test]
     fn many_postings_keep_their_extremes_in_a_short_path() {
-        let balances = Vec::from_iter((0..100_000).map(|at| (0, if at == 777 { 100 } else { at % 2 })));
+        let balances: Vec<_> = (0..100_000).map(|at| (0, if at == 777 { 100 } else { at % 2 })).collect();
         let path = line(0, &balances, 1, (0, 100));
-        assert!(path.len() < 20_000 && path.contains("V0.0"), "{}", path.len());
+        assert!(path.len() < 20_000, "{}", path.len());
+        assert!(path.contains("V0.0"), "{}", path.len());
     }
 }

@@ -72,6 +72,7 @@ mod tests {
     fn outage_gets_advice_for_a_browser() {
         let unknown = Problem::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", "ask again with --id web-1");
         let page = problem_alert(&unknown).into_string();
-        assert!(page.contains("Reload this page") && !page.contains("--id"), "{page}");
+        assert!(page.contains("Reload this page"), "{page}");
+        assert!(!page.contains("--id"), "{page}");
     }
 }

@@ -90,13 +90,16 @@ impl<'a> HoldHistory<'a> {
             let balances = refund_balances(Some(&original), &parts, |_| Some(self.hold), |id| totals.get(id));
             balances.values().map(|part| Balance::from(part.left)).sum()
         };
-        let (asset, rights) = (self.hold.amount.asset, &visitor.caller.token.rights);
+        let asset = self.hold.amount.asset;
+        let rights = &visitor.caller.token.rights;
         let has_buttons = has_buttons && rights.may_refund(&self.hold.from, &self.hold.to);
         html! {
             div.table { table.captures {
                 thead { tr { th { "Capture" } th.number { "Amount" } @if has_buttons { td {} } } }
                 tbody { @for row in self.captures() { tr {
-                    @let (id, captured, left) = (row.entry.request.id.as_str(), self.captured_by(row), left_of(row));
+                    @let id = row.entry.request.id.as_str();
+                    @let captured = self.captured_by(row);
+                    @let left = left_of(row);
                     td.name { (self.described(visitor, row)) }
                     td.number {
                         (balance(asset, captured))

@@ -58,7 +58,7 @@ fn frame(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Mark
 
 /// A path with a query. Empty values are left out.
 pub fn url(path: &str, pairs: &[(&str, &str)]) -> String {
-    let pairs = Vec::from_iter(pairs.iter().filter(|(_, value)| !value.is_empty()));
+    let pairs: Vec<_> = pairs.iter().filter(|(_, value)| !value.is_empty()).collect();
     format!("{path}?{}", serde_urlencoded::to_string(pairs).unwrap_or_default())
 }
 

@@ -15,7 +15,8 @@ use crate::rights::Rights;
 /// # Errors
 /// No node responds.
 pub async fn read_progress(client: &NodeClient, requests: &[(&Entry, &[EntryLine<'_>])]) -> Result<Progress, ApiError> {
-    let (mut holds, mut payments) = (BTreeSet::new(), BTreeSet::new());
+    let mut holds = BTreeSet::new();
+    let mut payments = BTreeSet::new();
     // The hold of a declined transaction does not exist, and a later hold may have taken its id.
     for (entry, lines) in requests.iter().filter(|(entry, _)| entry.outcome == Outcome::Committed) {
         for line in lines.iter().filter(|line| line.kind != LineKind::Refund) {
@@ -23,7 +24,8 @@ pub async fn read_progress(client: &NodeClient, requests: &[(&Entry, &[EntryLine
             payments.extend(line.hold.into_iter().chain([&entry.request.id]).cloned());
         }
     }
-    let (mut progress, payments) = (Progress::default(), Vec::from_iter(payments));
+    let mut progress = Progress::default();
+    let payments = Vec::from_iter(payments);
     for ids in Vec::from_iter(holds).chunks(HELD_ROWS_MAX) {
         progress.holds.extend(client.held_by_id(ids.to_vec()).await?.rows);
     }
@@ -78,5 +80,5 @@ pub fn decline_reason(entry: &Entry, lines: &[EntryLine<'_>], rights: &Rights) -
 
 /// Amounts in several currencies, in a sentence.
 pub fn listed(amounts: &[Money]) -> String {
-    Vec::from_iter(amounts.iter().copied().map(money)).join(" and ")
+    amounts.iter().copied().map(money).collect::<Vec<_>>().join(" and ")
 }

@@ -155,7 +155,8 @@ mod tests {
     #[test]
     fn rows_name_the_fields_that_their_requests_have() {
         let all: Vec<NodeRequest> = raftbank_codec::hostile::each_variant();
-        assert!(all.len() > 70 && all[0].access() == Access::OfVerb(&[]));
+        assert!(all.len() > 70);
+        assert!(all[0].access() == Access::OfVerb(&[]));
         for mut request in all {
             let text = format!("{request:?}");
             assert_eq!(request.timeout_ms_mut().is_some(), text.contains(" timeout_ms: "), "{text}");

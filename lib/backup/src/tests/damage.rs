@@ -59,7 +59,9 @@ fn half_copied_last_increment_is_not_taken_for_the_end() {
     let last = dir.path().join("000003");
     // The reverse of the order in which rsync copies.
     let mut paths = files(dir.path()).into_iter().rev().map(|(path, _)| path).filter(|path| path.starts_with(&last));
-    paths.by_ref().take(2).for_each(|path| fs::remove_file(path).unwrap());
+    for path in paths.by_ref().take(2) {
+        fs::remove_file(path).unwrap();
+    }
     assert!(Survey::of(dir.path(), |_| ()).unwrap().obstacle.is_none(), "the checkpoint marks the end");
     for path in paths {
         fs::remove_file(path).unwrap();

@@ -38,7 +38,8 @@ impl Ledger {
 
     fn grow(&mut self, blocks: usize, memo: &str) -> &mut Self {
         for _ in 0..blocks {
-            let (account, amount) = (Account::parse("a").unwrap(), Amount::new(1).unwrap().into());
+            let account = Account::parse("a").unwrap();
+            let amount = Amount::new(1).unwrap().into();
             let id = RequestId::parse(&format!("r{}", self.blocks.len())).unwrap();
             let request = Request::new(id, Operation::Credit { account, amount, memo: memo.to_owned() }).unwrap();
             let executed = self.state.execute([request], self.blocks.len() as u64);
@@ -54,7 +55,8 @@ impl Ledger {
     }
 
     fn checkpoint(&self) -> Checkpoint {
-        let (cluster_id, log) = (self.state.cluster_id(), self.state.log());
+        let cluster_id = self.state.cluster_id();
+        let log = self.state.log();
         let mut checkpoint = Checkpoint::new(Head { cluster_id, size: log.size(), root: log.root() });
         checkpoint.sign(&self.key, 0);
         checkpoint
@@ -68,7 +70,9 @@ impl Ledger {
     fn fill(&self, mut writer: Writer) -> Result<(Writer, usize), Error> {
         writer.resume(Some(self.state.tip().height), |_| ())?;
         let missing = &self.blocks[writer.tip().map_or(0, |tip| tip.height as usize + 1)..];
-        missing.iter().try_for_each(|block| writer.push(block))?;
+        for block in missing {
+            writer.push(block)?;
+        }
         Ok((writer, missing.len()))
     }
 
@@ -115,7 +119,8 @@ fn refusal<T>(result: Result<T, Error>) -> &'static str {
 }
 
 fn two_increments() -> (TempDir, Ledger) {
-    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
+    let dir = TempDir::new().unwrap();
+    let mut ledger = Ledger::new("s");
     ledger.grow(9, "").back_up(dir.path()).unwrap();
     ledger.grow(6, "").back_up(dir.path()).unwrap();
     (dir, ledger)
@@ -167,7 +172,8 @@ fn interrupted_run_keeps_intact_chunks_and_earlier_increments() {
     let first_lost = crate::chunk::span(path.file_name().unwrap().to_str().unwrap()).unwrap().into_inner().0;
     assert_eq!(ledger.back_up(dir.path()).unwrap(), 46 - first_lost as usize);
     assert_eq!(read(dir.path(), None).unwrap().0, ledger.blocks);
-    assert!(!partial.exists() && !dir.path().join("000003/writing").exists());
+    assert!(!partial.exists());
+    assert!(!dir.path().join("000003/writing").exists());
 }
 
 #[test]
@@ -194,7 +200,9 @@ fn rewritten_chain_does_not_continue_a_backup() {
 
 #[test]
 fn forged_blocks_with_matching_checksums_fail_at_the_signature() {
-    let (dir, mut honest, mut forged) = (TempDir::new().unwrap(), Ledger::new("s"), Ledger::new("s"));
+    let dir = TempDir::new().unwrap();
+    let mut honest = Ledger::new("s");
+    let mut forged = Ledger::new("s");
     let (writer, _) = forged.grow(5, "forged").write(dir.path()).unwrap();
     writer.finish(&honest.keys(), Some(&honest.grow(5, "").checkpoint()), false, 7).unwrap();
     assert!(corrupt_path(read(dir.path(), None).unwrap_err()).ends_with("checkpoint.txt"));
@@ -205,7 +213,8 @@ fn forged_blocks_with_matching_checksums_fail_at_the_signature() {
     forged.write(dir.path()).unwrap().0.finish(&forged.keys(), Some(&forged.checkpoint()), false, 7).unwrap();
     assert!(corrupt_path(read(dir.path(), None).unwrap_err()).ends_with("keys.txt"));
     let survey = Survey::of(dir.path(), |_| ()).unwrap();
-    assert!(survey.intact.is_none() && matches!(survey.vouched(&honest.keys()), Err(Error::Untrusted(_))));
+    assert!(survey.intact.is_none());
+    assert!(matches!(survey.vouched(&honest.keys()), Err(Error::Untrusted(_))));
 }
 
 #[test]
@@ -238,7 +247,8 @@ fn manifest_with_foreign_paths_or_a_newer_version_is_rejected() {
 
 #[test]
 fn files_written_by_root_belong_to_the_directory_owner() {
-    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
+    let dir = TempDir::new().unwrap();
+    let mut ledger = Ledger::new("s");
     if chown(dir.path(), Some(4_242), Some(4_243)).is_err() {
         return raftbank_os::skipped("only root can write for another user");
     }
@@ -263,8 +273,10 @@ fn files_written_by_root_belong_to_the_directory_owner() {
 
 #[test]
 fn links_in_the_directory_are_not_followed() {
-    let ((dir, mut ledger), outside) = (two_increments(), TempDir::new().unwrap());
-    let (partial, precious) = (dir.path().join("partial"), outside.path().join("keys.txt"));
+    let (dir, mut ledger) = two_increments();
+    let outside = TempDir::new().unwrap();
+    let partial = dir.path().join("partial");
+    let precious = outside.path().join("keys.txt");
     fs::write(&precious, "precious").unwrap();
     symlink(outside.path(), &partial).unwrap();
     assert_eq!(refusal(ledger.grow(1, "").back_up(dir.path())), "not_a_backup");
@@ -290,7 +302,7 @@ fn end_is_found_without_reading_the_blocks_before_it() {
     ledger.grow(9, "").back_up(dir.path()).unwrap();
     ledger.grow(9, "").back_up(dir.path()).unwrap();
     let chunks = files(dir.path()).into_iter().map(|(path, _)| path);
-    let mut chunks = Vec::from_iter(chunks.filter(|path| path.extension().is_some_and(|suffix| suffix == "gz")));
+    let mut chunks: Vec<_> = chunks.filter(|path| path.extension().is_some_and(|suffix| suffix == "gz")).collect();
     let last = chunks.pop().unwrap();
     for chunk in chunks {
         fs::remove_file(chunk).unwrap();

@@ -32,8 +32,11 @@ fn new_backup_follows_the_others_even_if_the_clock_goes_back() {
 
 #[test]
 fn newest_of_several_machines_is_the_one_that_was_last_added_to() {
-    let (dir, other, mut ledger) = (TempDir::new().unwrap(), TempDir::new().unwrap(), Ledger::new("s"));
-    let (first, stopped) = (ledger.start(dir.path(), DAY_MS), ledger.start(other.path(), 2 * DAY_MS));
+    let dir = TempDir::new().unwrap();
+    let other = TempDir::new().unwrap();
+    let mut ledger = Ledger::new("s");
+    let first = ledger.start(dir.path(), DAY_MS);
+    let stopped = ledger.start(other.path(), 2 * DAY_MS);
     let (writer, _) = ledger.grow(1, "").write(dir.path()).unwrap();
     writer.finish(&ledger.keys(), Some(&ledger.checkpoint()), false, 3 * DAY_MS).unwrap();
     fs::rename(&stopped, dir.path().join(stopped.file_name().unwrap())).unwrap();
@@ -43,13 +46,15 @@ fn newest_of_several_machines_is_the_one_that_was_last_added_to() {
 #[test]
 fn interrupted_new_backup_is_invisible_and_resumes() {
     let (dir, mut ledger) = two_increments();
-    let (dir, cluster) = (dir.path(), ledger.grow(20, "").state.cluster_id());
+    let dir = dir.path();
+    let cluster = ledger.grow(20, "").state.cluster_id();
     let fresh = || ledger.fill(Writer::fresh(dir, cluster, CHUNK_BYTES, DAY_MS, 1).unwrap()).unwrap().1;
     assert_eq!(fresh(), 36);
     let empty = dir.join("19700102T000000Z-000000000000");
     fs::create_dir(&empty).unwrap();
     assert_eq!(backups(dir).unwrap(), [dir]);
-    assert!(fresh() < 8 && !empty.exists());
+    assert!(fresh() < 8);
+    assert!(!empty.exists());
 }
 
 #[test]
@@ -66,21 +71,26 @@ fn pruning_keeps_the_newest_and_whatever_has_no_other_record() {
     fs::remove_file(unknown_end.join("000001").join(MANIFEST)).unwrap();
 
     let keys = newest.join("000001/keys.txt");
-    let (content, before) = (fs::read(&keys).unwrap(), backups(dir).unwrap());
+    let content = fs::read(&keys).unwrap();
+    let before = backups(dir).unwrap();
     fs::write(&keys, vec![b'x'; content.len()]).unwrap();
     assert_eq!((corrupt_path(keep(dir, 1).unwrap_err()), backups(dir).unwrap()), (keys.clone(), before));
     fs::write(&keys, content).unwrap();
 
     assert_eq!(keep(dir, 2).unwrap(), [dir.to_owned(), old.clone()]);
     assert_eq!(backups(dir).unwrap(), [other_identity, rolled_back, marked, annotated, unknown_end, recent, newest]);
-    assert!(dir.join("README").exists() && !old.exists() && !dir.join("partial").exists());
+    assert!(dir.join("README").exists());
+    assert!(!old.exists());
+    assert!(!dir.join("partial").exists());
     assert!(keep(dir, 2).unwrap().is_empty());
 }
 
 #[test]
 fn interrupted_pruning_leaves_a_shorter_backup_and_is_finished_later() {
-    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
-    let (dir, old) = (dir.path(), ledger.grow(3, "").start(dir.path(), DAY_MS));
+    let dir = TempDir::new().unwrap();
+    let mut ledger = Ledger::new("s");
+    let dir = dir.path();
+    let old = ledger.grow(3, "").start(dir, DAY_MS);
     ledger.grow(9, "").back_up(dir).unwrap();
     let new = ledger.start(dir, 2 * DAY_MS);
     fs::rename(old.join("000002"), dir.join("partial")).unwrap();
@@ -96,15 +106,17 @@ fn interrupted_pruning_leaves_a_shorter_backup_and_is_finished_later() {
 
 #[test]
 fn damaged_backups_do_not_count_as_kept() {
-    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
-    let (dir, two) = (dir.path(), NonZeroUsize::new(2).unwrap());
+    let dir = TempDir::new().unwrap();
+    let mut ledger = Ledger::new("s");
+    let dir = dir.path();
+    let two = NonZeroUsize::new(2).unwrap();
     let [old, intact, overwritten, truncated, newest] =
         [1, 2, 3, 4, 5].map(|day| ledger.grow(1, "").start(dir, day * DAY_MS));
     let keys = [&truncated, &overwritten].map(|backup| backup.join("000001/keys.txt"));
     fs::write(&keys[0], "").unwrap();
     assert_eq!(surplus(dir, two).unwrap().len(), 2);
     fs::write(&keys[1], vec![b'x'; fs::read(&keys[1]).unwrap().len()]).unwrap();
-    assert_eq!(Vec::from_iter(verify_kept(dir, two).unwrap().into_iter().map(corrupt_path)), keys);
+    assert_eq!(verify_kept(dir, two).unwrap().into_iter().map(corrupt_path).collect::<Vec<_>>(), keys);
     assert!(verify_kept(dir, two).unwrap().is_empty(), "damage is reported once");
     assert_eq!(keep(dir, 2).unwrap(), [old]);
     assert_eq!(backups(dir).unwrap(), [intact, overwritten, truncated, newest]);

@@ -50,7 +50,8 @@ pub fn doubt(text: &str, asset: Asset) -> Option<String> {
     let (whole, fraction) = text.split_once('.')?;
     let may_be_grouped = (1..=3).contains(&whole.len()) && !whole.starts_with('0') && fraction.len() == 3;
     let money = read(text, asset).ok().filter(|_| may_be_grouped && asset.decimals() < 3)?;
-    let (small, large) = (asset.show(money.into()), format!("{whole}{fraction}"));
+    let small = asset.show(money.into());
+    let large = format!("{whole}{fraction}");
     Some(format!("the amount {text} is ambiguous: write {small} or {large}"))
 }
 

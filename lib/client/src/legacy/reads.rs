@@ -25,7 +25,7 @@ impl NodeClient {
             Err(error) if error.code == codes::UNKNOWN_REQUEST => reply.height = self.status().await?.height,
             found => {
                 let block = found?.block;
-                let ids = BTreeSet::from_iter(ids.iter().map(String::as_str));
+                let ids: BTreeSet<_> = ids.iter().map(String::as_str).collect();
                 let wanted =
                     (0..).zip(&block.entries).filter(|(_, entry)| entry.ids().any(|id| ids.contains(id.as_str())));
                 let header = block.header.encode();

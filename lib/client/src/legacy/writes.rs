@@ -35,14 +35,15 @@ impl NodeClient {
     #[boxed(Sync)]
     pub(crate) async fn facts_in_parts(&self, query: &FactsQuery) -> Result<Facts, ApiError> {
         let names = query.accounts.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?;
-        let (mut facts, (assets, found)) = (Facts::default(), self.assets(&Vec::from_iter(&names)).await?);
+        let mut facts = Facts::default();
+        let (assets, found) = self.assets(&Vec::from_iter(&names)).await?;
         facts.accounts = names.into_iter().zip(found).filter_map(|(name, asset)| Some((name, asset?))).collect();
         facts.assets = Some(assets);
         // A chain of level 1 does not have the key.
         facts.level = String::from_utf8_lossy(&self.value_or_empty(LEVEL_KEY, true).await?).parse().unwrap_or(1);
         let ids = |texts: &[String]| texts.iter().map(|id| request_id(id)).collect::<Result<BTreeSet<_>, _>>();
-        let (mut wanted, mut related) =
-            (ids(&query.holds)?, ids(&Vec::from_iter(query.payments.iter().map(|(id, _)| id.clone())))?);
+        let mut wanted = ids(&query.holds)?;
+        let mut related = ids(&query.payments.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>())?;
         facts.holds = self.holds_by_id(wanted.iter().collect()).await?;
         wanted.retain(|id| !facts.holds.contains_key(id));
         wanted.extend(ids(&query.entries)?.union(&related).cloned());
@@ -78,7 +79,8 @@ impl NodeClient {
         &self,
         ids: BTreeSet<&RequestId>,
     ) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
-        let (ids, mut holds) = (Vec::from_iter(ids.into_iter().map(ToString::to_string)), BTreeMap::new());
+        let ids = ids.into_iter().map(ToString::to_string).collect::<Vec<_>>();
+        let mut holds = BTreeMap::new();
         for part in ids.chunks(HELD_ROWS_MAX) {
             holds.extend(self.held_by_id(part.to_vec()).await?.rows);
         }
@@ -95,7 +97,9 @@ impl NodeClient {
         height_min: u64,
         retry: &mut Retry,
     ) -> Result<Box<ExecutedReply>, ApiError> {
-        let (bytes, by, is_remainder) = (|| request.encode(), String::new, options.is_remainder);
+        let bytes = || request.encode();
+        let by = String::new;
+        let is_remainder = options.is_remainder;
         let write = NodeRequest::WriteWithBalances { request: bytes(), by: by(), timeout_ms: 0 };
         let forms = match (options.is_dry_run, is_remainder) {
             (true, _) => vec![
@@ -116,14 +120,16 @@ impl NodeClient {
         let entry =
             if options.is_dry_run && written.duplicate { self.recorded(&written).await?.encode() } else { entry };
         let mut reply = ExecutedReply::partial(written, balances);
-        (reply.entry, reply.cause) = (entry, cause);
+        reply.entry = entry;
+        reply.cause = cause;
         Ok(reply)
     }
 
     /// Reads what a partial reply lacks.
     #[boxed(Sync)]
     pub(crate) async fn complete_partial(&self, request: &Request, reply: &mut ExecutedReply) -> Result<(), ApiError> {
-        let (operation, is_recorded) = (&request.operation, reply.entry.is_empty() || reply.written.duplicate);
+        let operation = &request.operation;
+        let is_recorded = reply.entry.is_empty() || reply.written.duplicate;
         if reply.written.outcome != WriteOutcome::Committed {
             if request.transaction().is_some() && !reply.entry.is_empty() {
                 reply.cause = recorded_cause(&Entry::decode(&reply.entry).map_err(damaged)?);
@@ -151,7 +157,8 @@ impl NodeClient {
         request: &Request,
         holds: &BTreeMap<RequestId, Pending>,
     ) -> Result<Vec<String>, ApiError> {
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         match &request.operation {
             Operation::Close { account } => {
                 for _ in 0..HOLD_PAGES_MAX {

@@ -37,7 +37,8 @@ impl JsonWriter {
 
     /// Writes a whole object. Only its top level is sorted.
     pub fn object(&mut self, out: &mut String, object: &impl Serialize) {
-        let (start, (text, fields)) = (out.len(), self.encode(object));
+        let start = out.len();
+        let (text, fields) = self.encode(object);
         out.push('{');
         for (at, field) in fields.iter().enumerate() {
             if at > 0 {
@@ -76,7 +77,8 @@ impl JsonWriter {
     }
 
     fn write_fields(&mut self, out: &mut String, object: &impl Serialize, until: Option<&str>) {
-        let (start, mut written) = (out.len(), std::mem::take(&mut self.written));
+        let start = out.len();
+        let mut written = std::mem::take(&mut self.written);
         out.push(if written.is_empty() { '{' } else { ']' });
         let is_sorted = self.style == JsonStyle::Sorted;
         let (text, fields) = self.encode(object);
@@ -173,29 +175,34 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn pieces_join_to_the_serialised_whole(texts in prop::collection::vec("[\\x00-\\xff\u{202e}]{0,9}", 0..4)) {
-            let row = |text: &String| {
-                Row { time_ms: 1, time: text.clone(), by: None, metadata: [(text.clone(), text.clone())].into() }
-            };
-            let rows = Vec::from_iter(texts.iter().map(row));
-            let whole = Whole { to: 7, rows: &rows, account: "a\u{9b}" };
-            for (style, expected) in [
-                (JsonStyle::Declared, serde_json::to_string(&whole)?),
-                (JsonStyle::Sorted, visible_json(&serde_json::to_value(&whole)?.to_string()).into_owned()),
-            ] {
-                let (mut writer, mut out, frame) = (JsonWriter::new(style), String::new(), Whole { rows: &[], ..whole });
-                writer.begin_list(&mut out, &frame, "rows");
-                rows.iter().for_each(|row| writer.item(&mut out, row));
-                writer.end(&mut out, &frame);
-                prop_assert_eq!(out, expected);
+            #[test]
+            fn pieces_join_to_the_serialised_whole(texts in prop::collection::vec("[\\x00-\\xff\u{202e}]{0,9}", 0..4)) {
+                let row = |text: &String| {
+                    Row { time_ms: 1, time: text.clone(), by: None, metadata: [(text.clone(), text.clone())].into() }
+                };
+                let rows: Vec<_> = texts.iter().map(row).collect();
+                let whole = Whole { to: 7, rows: &rows, account: "a\u{9b}" };
+                for (style, expected) in [
+                    (JsonStyle::Declared, serde_json::to_string(&whole)?),
+                    (JsonStyle::Sorted, visible_json(&serde_json::to_value(&whole)?.to_string()).into_owned()),
+                ] {
+                    let mut writer = JsonWriter::new(style);
+    let mut out = String::new();
+    let frame = Whole { rows: &[], ..whole };
+                    writer.begin_list(&mut out, &frame, "rows");
+                    for row in &rows {
+    writer.item(&mut out, row);
+    }
+                    writer.end(&mut out, &frame);
+                    prop_assert_eq!(out, expected);
+                }
             }
         }
-    }
 
     #[test]
     fn late_fields_follow_the_lists() {
-        let (mut writer, mut out) = (JsonWriter::new(JsonStyle::Sorted), String::new());
+        let mut writer = JsonWriter::new(JsonStyle::Sorted);
+        let mut out = String::new();
         writer.begin_list(&mut out, &json!({ "z": 1 }), "one");
         writer.item(&mut out, &json!({}));
         writer.begin_list(&mut out, &json!({}), "two");

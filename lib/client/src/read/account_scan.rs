@@ -55,19 +55,21 @@ impl NodeClient {
             let is_frozen = frozen.contains(&account);
             ScannedAccount { account, state, is_implicit, is_frozen }
         };
-        let mut sums = BTreeMap::from_iter(self.assets(&[]).await?.0.iter().map(|asset| (asset, 0)));
+        let mut sums: BTreeMap<_, _> = self.assets(&[]).await?.0.iter().map(|asset| (asset, 0)).collect();
         if sums.is_empty() {
             sums.insert(Asset::NONE, 0);
         }
-        let mut worlds = BTreeMap::from_iter(sums.keys().map(|asset| (Account::world(*asset), *asset)));
+        let mut worlds: BTreeMap<_, _> = sums.keys().map(|asset| (Account::world(*asset), *asset)).collect();
         let implicit = |(account, asset)| row(account, AccountState::new(asset, 0), true);
         let mut stream = self.stream(NodeRequest::AllAccounts { at, height_min }).await?;
-        let (mut height, mut received) = (0, 0);
+        let mut height = 0;
+        let mut received = 0;
         loop {
             match stream.next().await? {
                 NodeReply::Progress { done, total } => progress(done, total),
                 NodeReply::Accounts(part) => {
-                    (height, received) = (part.height, received + part.accounts.len() as u64);
+                    height = part.height;
+                    received += part.accounts.len() as u64;
                     for (account, state) in account_rows(part.accounts)? {
                         while let Some(world) = worlds.first_entry().filter(|world| *world.key() <= account) {
                             let world = world.remove_entry();
@@ -83,7 +85,9 @@ impl NodeClient {
                 other => return Err(unexpected(&other)),
             }
         }
-        worlds.into_iter().map(implicit).for_each(each);
+        for world in worlds {
+            each(implicit(world));
+        }
         Ok((height, sums))
     }
 }

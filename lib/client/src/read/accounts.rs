@@ -262,7 +262,8 @@ impl<P: FnMut(u64, u64)> Movements<P> {
 
 pub(crate) fn moved(MovementRow { height, index, time_ms, entry, hold }: MovementRow) -> Result<Moved, ApiError> {
     let hold = hold.map(|(pending, memo)| Pending::decode(&pending).map(|pending| (pending, memo)));
-    let (entry, hold) = (Entry::decode(&entry).map_err(damaged)?, hold.transpose().map_err(damaged)?);
+    let entry = Entry::decode(&entry).map_err(damaged)?;
+    let hold = hold.transpose().map_err(damaged)?;
     Ok(Moved { height, index, time_ms, entry, hold, related: Vec::new() })
 }
 

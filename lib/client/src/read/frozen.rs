@@ -32,7 +32,8 @@ impl NodeClient {
         accounts: &[&Account],
         height_min: u64,
     ) -> Result<BTreeSet<Account>, ApiError> {
-        let (mut rest, mut frozen) = (accounts, BTreeSet::new());
+        let mut rest = accounts;
+        let mut frozen = BTreeSet::new();
         while let Some(first) = rest.first() {
             let mut page = BTreeSet::new();
             let next = self.read_frozen(Some(just_before(frozen_key(first))), height_min, &mut page).await?;

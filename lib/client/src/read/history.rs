@@ -32,7 +32,9 @@ impl NodeClient {
         after: Option<(u64, u32)>,
         rows: usize,
     ) -> Result<HistoryPage, ApiError> {
-        let (mut postings, mut cursor, rows) = (Vec::new(), after, rows.max(1));
+        let mut postings = Vec::new();
+        let mut cursor = after;
+        let rows = rows.max(1);
         loop {
             let limit = u32::try_from(rows - postings.len()).unwrap_or(u32::MAX);
             let query = HistoryQuery { account: account.to_string(), is_reverse, after: cursor, limit };

@@ -48,7 +48,7 @@ impl Hold {
             return Ok(None);
         };
         let pending = details.holds.get(&id).ok_or_else(|| unexpected(&details.hold))?.clone();
-        let mut changes = Vec::from_iter(steps.iter().rev().flat_map(|row| changes_in(row, &id)));
+        let mut changes: Vec<_> = steps.iter().rev().flat_map(|row| changes_in(row, &id)).collect();
         if changes.iter().all(|change| change.kind != LineKind::Capture) {
             changes.extend(ended.and_then(|ended| final_capture(&pending, ended)));
         }

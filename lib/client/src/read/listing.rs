@@ -51,7 +51,8 @@ impl NodeClient {
         let reply = self.ask(NodeRequest::AccountPage { query, height_min }).await?;
         let AccountPageReply { height, accounts, more, sums } = answer!(reply, NodeReply::AccountPage(page) => page)?;
         let sums = sums.iter().map(|sum| account_state(sum).map(|state| (state.asset, state.balance)));
-        let (rows, sums) = (account_rows(accounts)?, sums.collect::<Result<_, _>>()?);
+        let rows = account_rows(accounts)?;
+        let sums = sums.collect::<Result<_, _>>()?;
         let names: Vec<&Account> = rows.iter().map(|(account, _)| account).collect();
         let frozen = self.frozen_among(&names, height).await?;
         Ok(AccountPage { height, rows, more, sums, frozen })

@@ -45,7 +45,8 @@ impl Found {
         if self.entry.ids().any(|own| own == id) {
             return Ok(self);
         }
-        let (height, index) = (self.block.header.height, self.index);
+        let height = self.block.header.height;
+        let index = self.index;
         let message =
             format!("the node reports {id} as request {index} of block {height}, but the block does not match");
         Err(ApiError::new(FailKind::Corruption, "bad_block", message))

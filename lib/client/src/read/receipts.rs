@@ -85,7 +85,7 @@ impl NodeClient {
 
     /// The holds that the single captures and voids among these entries of a block have ended.
     async fn ended_holds(&self, entries: &[Entry], height: u64) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
-        let ids = Vec::from_iter(entries.iter().filter_map(ended_by_single_verb).map(ToString::to_string));
+        let ids: Vec<_> = entries.iter().filter_map(ended_by_single_verb).map(ToString::to_string).collect();
         let holds = self.holds_at_least_at(&ids, height).await?;
         if holds.len() < ids.len() {
             return Err(invalid_proof(&ProofError::NotProven(format!("a hold of block {height} is missing"))));

@@ -16,8 +16,10 @@ type Position = (u64, u32);
 impl NodeClient {
     /// A request that was looked up, with the holds that its [lines](Moved::lines) depend on.
     pub async fn resolved(&self, found: &Found) -> Result<Moved, ApiError> {
-        let (Header { height, time_ms, .. }, entry) = (&found.block.header, found.entry.clone());
-        let (hold, related) = (None, Vec::new());
+        let Header { height, time_ms, .. } = &found.block.header;
+        let entry = found.entry.clone();
+        let hold = None;
+        let related = Vec::new();
         let mut row = Moved { height: *height, index: found.index, time_ms: *time_ms, entry, hold, related };
         if !row.entry.related_holds().is_empty() {
             Box::pin(self.resolve_holds(std::slice::from_mut(&mut row))).await?;
@@ -30,9 +32,9 @@ impl NodeClient {
         let ids = rows.iter().flat_map(|row| row.entry.related_holds()).cloned().collect();
         let placed = self.read_entries(ids, |id, entry, time_ms| RelatedHold::placed_by(entry, id, time_ms)).await?;
 
-        let refunded = BTreeSet::from_iter(rows.iter().flat_map(|row| row.entry.refunded_holds()).cloned());
+        let refunded: BTreeSet<_> = rows.iter().flat_map(|row| row.entry.refunded_holds()).cloned().collect();
         let ids = rows.iter().filter_map(|row| ended_by_single_verb(&row.entry)).chain(&refunded);
-        let ids = Vec::from_iter(BTreeSet::from_iter(ids.map(ToString::to_string)));
+        let ids = Vec::from_iter(ids.map(ToString::to_string).collect::<BTreeSet<_>>());
         let height_min = rows.iter().map(|row| row.height).max().unwrap_or(0);
         let current = self.holds_at_least_at(&ids, height_min).await?;
 
@@ -44,7 +46,8 @@ impl NodeClient {
 
         for row in rows {
             // A refused request may name a hold that was placed or captured only later.
-            let (at, refunded) = ((row.height, row.index), row.entry.refunded_holds());
+            let at = (row.height, row.index);
+            let refunded = row.entry.refunded_holds();
             let related = row.entry.related_holds().into_iter().filter_map(|id| {
                 let mut hold = placed.get(id).filter(|(position, _)| *position <= at)?.1.clone();
                 if let Some(finished) = ended_by_single_verb(&row.entry).and_then(|id| current.get(id)) {
@@ -85,7 +88,8 @@ impl NodeClient {
         let limit = u32::try_from(limit).unwrap_or(u32::MAX);
         let read = async {
             let request = NodeRequest::HoldSteps { hold: hold.to_string(), before, limit };
-            let (mut stream, mut rows) = (self.rows(request, |_, _| {}).await?, Vec::new());
+            let mut stream = self.rows(request, |_, _| {}).await?;
+            let mut rows = Vec::new();
             while let Ok(row) = stream.next().await? {
                 rows.push(row);
             }
@@ -128,7 +132,7 @@ impl NodeClient {
                 NodeRequest::Entries { ids: ids.iter().take(HELD_ROWS_MAX).map(ToString::to_string).collect() };
             let reply =
                 answer!(self.ask_or_stand_in(request).await?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
-            let mut asked = BTreeSet::from_iter((0..reply.done).map_while(|_| ids.pop_first()));
+            let mut asked: BTreeSet<_> = (0..reply.done).map_while(|_| ids.pop_first()).collect();
             for row in &reply.rows {
                 let Found { block, index, entry } = Found::decode(row)?;
                 let Header { height, time_ms, .. } = block.header;

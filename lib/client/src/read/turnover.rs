@@ -125,7 +125,7 @@ impl NodeClient {
 /// The height, and the key and asset code of the last row.
 fn parse_cursor(cursor: &str, group: TurnoverGroup) -> Result<(u64, (String, String)), ApiError> {
     let read = || {
-        let [height, name, key, code] = Vec::from_iter(cursor.split('~')).try_into().ok()?;
+        let [height, name, key, code] = cursor.split('~').collect::<Vec<_>>().try_into().ok()?;
         (name == group.name()).then_some((height.parse().ok()?, (key.to_owned(), code.to_owned())))
     };
     read().ok_or_else(|| usage_error("bad_cursor", "invalid cursor: pass `next` from the previous page of this report"))

@@ -61,7 +61,8 @@ impl NodeClient {
         request: NodeRequest,
         height: Option<u64>,
     ) -> Result<Option<Responses>, ApiError> {
-        let (mut nodes, deadline) = (self.alternates(), Instant::now() + self.timeout());
+        let mut nodes = self.alternates();
+        let deadline = Instant::now() + self.timeout();
         if nodes.is_empty() {
             return Ok(None);
         }
@@ -71,7 +72,8 @@ impl NodeClient {
         };
         // A frozen node must leave time for the others.
         let share = self.timeout() / u32::try_from(nodes.len()).unwrap_or(u32::MAX);
-        let (mut failure, mut is_first_round) = (None, true);
+        let mut failure = None;
+        let mut is_first_round = true;
         loop {
             for node in std::mem::take(&mut nodes) {
                 let Ok(status) = node.within(share).status().await else { continue };

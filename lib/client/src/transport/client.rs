@@ -85,7 +85,8 @@ impl<Q: Question> Client<Q> {
     /// `sockets` is empty.
     pub fn of_any(sockets: Vec<PathBuf>, timeout: Duration) -> Self {
         assert!(!sockets.is_empty(), "a client has at least one socket");
-        let (daemons, pin) = (sockets.len(), Some(Arc::new(ClusterPin::new(sockets.clone()))));
+        let daemons = sockets.len();
+        let pin = Some(Arc::new(ClusterPin::new(sockets.clone())));
         Self {
             alternates: Alternates::new(if daemons > 1 { &sockets[..] } else { &[] }),
             endpoints: Endpoints::shared(sockets),
@@ -120,7 +121,7 @@ impl<Q: Question> Client<Q> {
             patient: false,
             ..self.within(self.timeout())
         };
-        let mut clients = Vec::from_iter(self.alternates.endpoints.iter().map(alternate));
+        let mut clients: Vec<_> = self.alternates.endpoints.iter().map(alternate).collect();
         clients.rotate_left(self.alternates.preferred.load(Ordering::Relaxed));
         clients
     }
@@ -322,7 +323,8 @@ impl<Q: Question> Client<Q> {
         // Re-read each time, because the suggested timeout arrives with the connection.
         let left = || self.timeout().saturating_sub(begun.elapsed());
         let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
-        let (mut patient, mut failed) = (self.patient, None);
+        let mut patient = self.patient;
+        let mut failed = None;
         while let Some(limit) = Some(left()).filter(|left| !left.is_zero()) {
             let is_not_executed = request.writes() && failed.is_some() && !retry.is_unknown();
             if is_not_executed && limit < self.timeout() / LAST_ATTEMPT_DIVISOR {
@@ -334,7 +336,8 @@ impl<Q: Question> Client<Q> {
                     if let Some(setting) = &self.unless {
                         request = request.unless(setting, connection.level());
                     }
-                    let (left, timeout) = (left(), self.timeout());
+                    let left = left();
+                    let timeout = self.timeout();
                     let share = left.min(timeout / tries);
                     request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
                     // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.

@@ -29,7 +29,7 @@ impl Mock {
 /// The client's timeout is too long to cause a failover.
 async fn client_among(states: &[bool]) -> (TempDir, Vec<Mock>, NodeClient) {
     let dir = tempfile::tempdir().unwrap();
-    let sockets = Vec::from_iter((0..states.len()).map(|at| dir.path().join(at.to_string())));
+    let sockets: Vec<_> = (0..states.len()).map(|at| dir.path().join(at.to_string())).collect();
     let mut nodes = Vec::new();
     for (socket, state) in sockets.iter().zip(states) {
         let knows_leader = watch::Sender::new(*state);

@@ -140,7 +140,8 @@ mod tests {
 
     #[test]
     fn every_daemon_is_tried_and_one_unknown_outcome_prevails() {
-        let (no_leader, unknown) = (failed(FailKind::NotExecuted, "no_leader"), failed(FailKind::Unknown, "x"));
+        let no_leader = failed(FailKind::NotExecuted, "no_leader");
+        let unknown = failed(FailKind::Unknown, "x");
         let mut retry = Retry::among(3);
         assert_eq!(retry.heard(Heard::Failed(&no_leader)), Next::Again);
         assert_eq!(retry.heard(Heard::Failed(&no_leader)), Next::Again);

@@ -71,7 +71,8 @@ async fn daemon_gets_a_slightly_shorter_timeout_and_its_error_is_returned() {
 async fn response_of_the_wrong_type_is_an_error() {
     let (_dir, _server, node) = node(|_, _| written(false)).await;
     let error = node.status().await.unwrap_err();
-    assert!(error.kind == FailKind::Internal && error.message.contains("does not match the request"), "{error}");
+    assert!(error.kind == FailKind::Internal, "{error}");
+    assert!(error.message.contains("does not match the request"), "{error}");
 }
 
 #[tokio::test]
@@ -125,7 +126,8 @@ async fn client_fails_over_from_silent_and_leaderless_daemons_and_stays() {
     };
     assert_eq!([sent(&first), sent(&second)], [[7], [7]]);
     assert_eq!(healthy.await.unwrap().iter().map(sent).collect::<Vec<_>>(), [[7], [8]]);
-    assert!(!again && unanswered.try_recv().is_err());
+    assert!(!again);
+    assert!(unanswered.try_recv().is_err());
 }
 
 #[tokio::test]
@@ -183,7 +185,8 @@ async fn unreachable_daemon_fails_at_once_unless_the_client_is_patient() {
     let path = dir.path().join("node.sock");
     let node = NodeClient::new(&path, PATIENCE);
     let error = node.status().await.unwrap_err();
-    assert!(error.code == "unreachable" && error.message.starts_with("no node is reachable: "), "{error}");
+    assert_eq!(error.code, "unreachable", "{error}");
+    assert!(error.message.starts_with("no node is reachable: "), "{error}");
     let error = node.within(Duration::from_millis(60)).patient().status().await.unwrap_err();
     assert_eq!((error.kind, error.code.as_str()), (FailKind::NotExecuted, "unreachable"));
     let waiting = tokio::spawn(async move { node.patient().find("x").await });
@@ -212,7 +215,8 @@ fn eur() -> Asset {
 async fn balance_is_decoded_and_a_malformed_one_is_corruption() {
     let state = AccountState::new(eur(), 50).with_balance(-20);
     let (_dir, _server, node) = node(move |asked, _| {
-        let (account, mut state) = (if asked == 3 { "a b" } else { "alice" }.to_owned(), state.encode());
+        let account = if asked == 3 { "a b" } else { "alice" }.to_owned();
+        let mut state = state.encode();
         if asked == 2 {
             state.pop();
         }
@@ -230,7 +234,8 @@ async fn balance_is_decoded_and_a_malformed_one_is_corruption() {
 #[tokio::test]
 async fn assets_of_many_accounts_are_requested_in_chunks() {
     let assets = Assets::decode(&[&[3][..], b"EUR", &[2]].concat()).unwrap();
-    let (known, known_too) = (assets.clone(), assets.encode());
+    let known = assets.clone();
+    let known_too = assets.encode();
     let (_dir, _server, node) = node(move |_, request| {
         let NodeRequest::Assets { accounts } = request else { panic!("unexpected request") };
         let of = accounts.iter().map(|name| (name != "account.7").then(|| "EUR".to_owned())).collect();
@@ -250,7 +255,8 @@ async fn movements_stream_in_order_and_end_with_the_span_summary() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.sock");
     let (_server, mut requests) = listen(&path).await;
-    let (alice, bob) = (Account::parse("alice").unwrap(), Account::parse("bob").unwrap());
+    let alice = Account::parse("alice").unwrap();
+    let bob = Account::parse("bob").unwrap();
     let pending = Pending::new(alice.clone(), bob, Amount::new(5).unwrap().into(), 9);
     let id = |number| RequestId::parse(&format!("r{number}")).unwrap();
     let moved = |number| {
@@ -268,7 +274,8 @@ async fn movements_stream_in_order_and_end_with_the_span_summary() {
     let state = AccountState::new(eur(), 0);
     tokio::spawn(async move {
         let Incoming { request, responder, .. } = requests.recv().await.unwrap();
-        let (account, to) = (Some("alice".to_owned()), Some(When::Day(20_261_130)));
+        let account = Some("alice".to_owned());
+        let to = Some(When::Day(20_261_130));
         assert_eq!(request, NodeRequest::Movements { account, from: None, to, after: None });
         let last = rows.split_off(2);
         for reply in [
@@ -282,7 +289,8 @@ async fn movements_stream_in_order_and_end_with_the_span_summary() {
         let moved = MovedReply { from: 0, to: 2, before: 3, after: 4, state: Some(state.encode()) };
         responder.finish(&NodeReply::Moved(moved));
     });
-    let (node, mut progress) = (NodeClient::new(path, PATIENCE), Vec::new());
+    let node = NodeClient::new(path, PATIENCE);
+    let mut progress = Vec::new();
     let span = (None, Some(When::Day(20_261_130)));
     let mut stream = node.movements(Some(&alice), span, |done, total| progress.push((done, total))).await.unwrap();
     for moved in wanted {

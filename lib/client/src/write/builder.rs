@@ -125,7 +125,9 @@ impl Builder<'_> {
             NewStep::Reverse { request, step, amount, asset, memo, force } => {
                 let request = request_id(request)?;
                 let is_plain = step.is_none() && !force;
-                amount.iter().try_for_each(|amount| money::check(&amount.0))?;
+                if let Some(amount) = amount {
+                    money::check(&amount.0)?;
+                }
                 if is_plain && self.draft.form == Form::Single {
                     self.built.refund = self.single_refund(&request)?;
                 }
@@ -244,7 +246,7 @@ impl Builder<'_> {
     fn asset_to_open(&self, account: &Account, code: Option<&str>) -> Result<Asset, ApiError> {
         self.facts.require(Freshness::Local)?;
         let assets = self.facts.assets.clone().unwrap_or_default();
-        let codes = || Vec::from_iter(assets.iter().map(|asset| asset.to_string())).join(", ");
+        let codes = || assets.iter().map(|asset| asset.to_string()).collect::<Vec<_>>().join(", ");
         let Some(code) = code else {
             return self.known(account).or_else(|| money::only(&assets)).ok_or_else(|| {
                 usage_error("asset_missing", format!("the ledger has several assets; specify one of: {}", codes()))
@@ -277,7 +279,9 @@ impl Builder<'_> {
         stated: Option<&str>,
     ) -> Result<Option<Money>, ApiError> {
         if !self.draft.needs_holds {
-            amount.iter().try_for_each(|amount| money::check(&amount.0))?;
+            if let Some(amount) = &amount {
+                money::check(&amount.0)?;
+            }
             if amount.is_none() && stated.is_none() {
                 return Ok(None);
             }
@@ -329,13 +333,17 @@ impl Builder<'_> {
         if !self.refunded.contains_key(&target) {
             self.refunded.insert(target.clone(), self.facts.refundable_assets(payment, step)?);
             self.originals.extend(self.facts.original(payment).map(|original| (&original.id, original)));
-            self.facts.refunded_holds(payment, step).iter().for_each(|id| _ = self.use_hold(id));
+            for id in &self.facts.refunded_holds(payment, step) {
+                _ = self.use_hold(id);
+            }
         }
         let assets = self.refunded[&target].clone();
         if let [Some(asset)] = assets[..] {
             return self.read(amount, stated, asset);
         }
-        assets.into_iter().flatten().for_each(|asset| self.note_asset(asset, stated));
+        for asset in assets.into_iter().flatten() {
+            self.note_asset(asset, stated);
+        }
         let why = match (amount, &self.built.refund) {
             (None, _) => return Ok(None),
             (_, Some(_)) => "to refund part of a linked transfer, name its step; otherwise omit the amount".to_owned(),

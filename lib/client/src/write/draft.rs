@@ -110,7 +110,8 @@ impl<'a> Draft<'a> {
 
     /// The read that [`Draft::build`] needs. What a step misspells is left to that step.
     pub fn query(&self) -> FactsQuery {
-        let (mut query, mut placed) = (FactsQuery::default(), BTreeSet::new());
+        let mut query = FactsQuery::default();
+        let mut placed = BTreeSet::new();
         for step in self.steps {
             match step {
                 NewStep::Transfer { from, to, .. } => query.accounts.extend([from.clone(), to.clone()]),
@@ -207,13 +208,15 @@ impl NodeClient {
                 reply => decode_facts(*answer!(reply?, NodeReply::Facts(facts) => facts)?)?,
             },
         };
-        (facts.freshness, facts.height) = (freshness, facts.height.max(height_min));
+        facts.freshness = freshness;
+        facts.height = facts.height.max(height_min);
         Ok(facts)
     }
 }
 
 fn decode_facts(reply: FactsReply) -> Result<Facts, ApiError> {
-    let (mut facts, assets) = (Facts::default(), Assets::decode(&reply.assets).map_err(damaged)?);
+    let mut facts = Facts::default();
+    let assets = Assets::decode(&reply.assets).map_err(damaged)?;
     for (name, code) in reply.accounts {
         facts.accounts.extend(Some(account(&name)?).zip(assets.get(&code)));
     }
@@ -223,8 +226,10 @@ fn decode_facts(reply: FactsReply) -> Result<Facts, ApiError> {
     for (id, total) in reply.refunded {
         facts.refunded.insert(request_id(&id)?, Returned::decode(&total).map_err(damaged)?);
     }
-    (facts.height, facts.level, facts.assets, facts.holds) =
-        (reply.height, reply.level, Some(assets), decode_holds(&reply.holds)?);
+    facts.holds = decode_holds(&reply.holds)?;
+    facts.height = reply.height;
+    facts.level = reply.level;
+    facts.assets = Some(assets);
     Ok(facts)
 }
 

@@ -103,7 +103,8 @@ impl NodeClient {
         form: Form,
         force: bool,
     ) -> Result<PreparedRefund, ApiError> {
-        let ((payment, step), amount) = (target, amount.map(|text| Amount(text.to_owned())));
+        let (payment, step) = target;
+        let amount = amount.map(|text| Amount(text.to_owned()));
         let steps = [NewStep::Reverse { request: payment.to_string(), step, amount, asset: None, memo, force }];
         let draft = Draft { id, ..Draft::new(&steps, form) };
         let (mut built, mut facts) = self.build_with_facts(draft).await.map_err(|failed| failed.error)?;
@@ -113,7 +114,8 @@ impl NodeClient {
             built = draft.build(&facts).map_err(|failed| failed.error)?;
         }
         let assets = facts.refundable_assets(payment, step)?.into_iter().flatten().collect();
-        let (holds, is_remainder) = (std::mem::take(&mut built.prepared.holds), built.is_remainder);
+        let holds = std::mem::take(&mut built.prepared.holds);
+        let is_remainder = built.is_remainder;
         Ok(PreparedRefund { operation: built.into_operation()?, holds, is_remainder, assets })
     }
 }

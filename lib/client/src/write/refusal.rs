@@ -86,7 +86,9 @@ impl NodeClient {
         for chunk in refused.chunks(MANY_REQUESTS_MAX) {
             let positions = chunk.iter().map(|at| (outcomes[*at].height, outcomes[*at].index)).collect();
             let Ok(Ok(found)) = timeout_at(deadline, self.causes_at(positions)).await else { break };
-            chunk.iter().zip(found).for_each(|(at, cause)| causes[*at] = cause);
+            for (at, cause) in chunk.iter().zip(found) {
+                causes[*at] = cause;
+            }
         }
         causes
     }

@@ -46,7 +46,8 @@ pub struct WriteReport {
 impl Execution {
     pub(super) fn decode(request: &Request, reply: ExecutedReply, is_dry_run: bool) -> Result<Self, ApiError> {
         let ExecutedReply { written, balances, entry, holds, cause, detail, warnings, .. } = reply;
-        let (is_committed, holds) = (written.outcome == WriteOutcome::Committed, decode_holds(&holds)?);
+        let is_committed = written.outcome == WriteOutcome::Committed;
+        let holds = decode_holds(&holds)?;
         let entry = (is_dry_run || is_committed && !entry.is_empty())
             .then(|| Entry::decode(&entry))
             .transpose()
@@ -55,7 +56,9 @@ impl Execution {
             || entry.as_ref().and_then(|entry| entry.effects(&holds)).ok_or_else(|| unexpected(&"no effects"));
         let effects = (is_committed && request.operation.has_effects()).then(effects).transpose()?;
         let warnings = if is_committed { warnings::collect(request, &holds, warnings) } else { Vec::new() };
-        let (id, balances, (culprit, funds)) = (request.id.clone(), after(balances)?, refusal::decode(cause));
+        let id = request.id.clone();
+        let balances = after(balances)?;
+        let (culprit, funds) = refusal::decode(cause);
         let report = WriteReport { id, written, is_dry_run, entry, balances, culprit, funds, warnings };
         Ok(Self { report, effects, detail })
     }

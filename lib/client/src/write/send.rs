@@ -43,7 +43,9 @@ impl NodeClient {
 
     /// Like [`NodeClient::write_many`], and also returns the culprit of each recorded refusal, in order.
     pub async fn execute_many(&self, requests: Many) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
-        let (count, requests, mut retry) = (requests.len(), requests.into_bytes(), self.retry());
+        let count = requests.len();
+        let requests = requests.into_bytes();
+        let mut retry = self.retry();
         let request = NodeRequest::ExecuteMany { requests: requests.clone(), by: String::new(), timeout_ms: 0 };
         let older = NodeRequest::WriteMany { requests, by: String::new(), timeout_ms: 0 };
         let (results, causes) = match self.ask_first_supported(vec![request, older], &mut retry).await? {
@@ -56,7 +58,7 @@ impl NodeClient {
         let refused = results.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed);
         let causes = match causes {
             Some(causes) => causes,
-            None => self.explain(&Vec::from_iter(refused)).await,
+            None => self.explain(&refused.collect::<Vec<_>>()).await,
         };
         Ok((results, causes.into_iter().map(|cause| refusal::decode(cause).0).collect()))
     }

@@ -82,7 +82,7 @@ impl NodeClient {
 
 /// The warnings that the holds of a reply show, and the `others` that it has.
 pub(super) fn collect(request: &Request, holds: &BTreeMap<RequestId, Pending>, others: Vec<String>) -> Vec<Warning> {
-    let mut warnings = Vec::from_iter(others.into_iter().map(Warning::Other));
+    let mut warnings: Vec<_> = others.into_iter().map(Warning::Other).collect();
     warnings.extend(Warning::of_value_date(request.date, now_ms()).map(Warning::Other));
     warnings.extend(request.transaction().into_iter().flat_map(|refund| later_captures(refund, holds)));
     warnings.sort_by_cached_key(Warning::to_string);
@@ -93,7 +93,8 @@ pub(super) fn collect(request: &Request, holds: &BTreeMap<RequestId, Pending>, o
 /// A transaction's refund includes the holds that it placed, whichever request captures them. That surprises whoever
 /// means only the money that it moved itself, as in `[post 60, hold 40]`.
 fn later_captures(refund: &Transaction, holds: &BTreeMap<RequestId, Pending>) -> Vec<Warning> {
-    let (mut warnings, refunded) = (Vec::new(), refund.refunded_parts());
+    let mut warnings = Vec::new();
+    let refunded = refund.refunded_parts();
     for step in &refund.steps {
         let Step::Refund { request, step: None, .. } = step else { continue };
         let Some(Operation::Transaction(paid)) = refund.original(request).map(|paid| &paid.operation) else { continue };

@@ -27,7 +27,9 @@ impl Configurations {
             "invalid membership (needs 1 to 7 voters, and sorted, distinct ids): {committed:?}"
         );
         let mut configs = Self { id, all: vec![(index, committed)], quorum: 0 };
-        tail.iter().for_each(|record| configs.push(record));
+        for record in tail {
+            configs.push(record);
+        }
         configs.update_quorum();
         configs
     }

@@ -462,15 +462,20 @@ impl Replica {
     /// Runs after every step, in release builds too.
     fn check_invariants(&self) {
         let log = &self.log;
-        assert!(log.commit() <= log.last_index() && log.synced() <= log.last_index());
+        assert!(log.commit() <= log.last_index());
+        assert!(log.synced() <= log.last_index());
         assert!(log.first_cached() <= log.commit() + 1, "uncommitted records must be cached");
         assert!(log.last_term() <= self.hard.term, "the log must not be ahead of the current term");
         match &self.state {
             RoleState::Follower(follower) => assert!(follower.verified <= log.last_index()),
             RoleState::PreCandidate(_) => assert!(self.may_campaign()),
-            RoleState::Candidate(_) => assert!(self.hard.vote == Some(self.id) && self.may_campaign()),
+            RoleState::Candidate(_) => {
+                assert!(self.hard.vote == Some(self.id));
+                assert!(self.may_campaign());
+            }
             RoleState::Leader(leader) => {
-                assert!(rules::is_term_durable(self.hard, self.hard_synced) && self.hard.vote == Some(self.id));
+                assert!(rules::is_term_durable(self.hard, self.hard_synced));
+                assert!(self.hard.vote == Some(self.id));
                 assert!(self.eligible);
                 assert!(leader.first_index <= log.last_index(), "the leader's no-op must be in its log");
             }

@@ -67,14 +67,18 @@ impl Disk {
     /// The contents including unsynced writes.
     pub fn visible(&self) -> Image {
         let mut image = self.durable.clone();
-        self.queue.iter().flat_map(|unsynced| &unsynced.writes).for_each(|write| image.write(write));
+        for write in self.queue.iter().flat_map(|unsynced| &unsynced.writes) {
+            image.write(write);
+        }
         image
     }
 
     /// Makes the oldest group durable.
     pub fn sync(&mut self) -> Option<Unsynced> {
         let unsynced = self.queue.pop_front()?;
-        unsynced.writes.iter().for_each(|write| self.durable.write(write));
+        for write in &unsynced.writes {
+            self.durable.write(write);
+        }
         Some(unsynced)
     }
 }

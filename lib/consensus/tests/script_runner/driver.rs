@@ -28,7 +28,9 @@ impl World {
         self.engine(node)?;
         let Node { engine, disk, .. } = self.node(node)?;
         *engine = None;
-        (0..keep).for_each(|_| _ = disk.sync());
+        for _ in 0..keep {
+            _ = disk.sync();
+        }
         let lost = disk.queue.len();
         disk.queue.clear();
         self.line(&format!("n{} is down, {lost} groups are lost", node.0 + 1));

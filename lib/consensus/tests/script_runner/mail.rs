@@ -133,7 +133,8 @@ impl World {
         }
         if let Some(index) = message.acknowledged() {
             let end = durable.records.len() as u64;
-            assert!(index <= end && durable.hard.term >= term, "record {index} is not durable, the log ends at {end}");
+            assert!(index <= end, "record {index} is not durable, the log ends at {end}");
+            assert!(durable.hard.term >= term, "record {index} is not durable, the log ends at {end}");
         }
     }
 }

@@ -187,7 +187,9 @@ impl World {
             }
             Command::Tick { nodes, ticks } => {
                 for _ in 0..ticks.unwrap_or(1) {
-                    nodes.0.iter().try_for_each(|node| self.tick(*node))?;
+                    for node in &nodes.0 {
+                        self.tick(*node)?;
+                    }
                 }
             }
             Command::Campaign { node } => self.campaign(*node)?,

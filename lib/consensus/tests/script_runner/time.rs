@@ -67,7 +67,9 @@ impl World {
         });
         for other in &others {
             self.step(*other, "must not lead", Input::Eligible(false))?;
-            (0..waits).try_for_each(|_| self.tick(*other))?;
+            for _ in 0..waits {
+                self.tick(*other)?;
+            }
         }
         for _ in 0..100 {
             self.tick(node)?;

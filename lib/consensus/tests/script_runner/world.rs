@@ -121,7 +121,9 @@ impl World {
         let durable = disk.durable.durable();
         let tail = durable.committed + 1..=durable.last_index;
         let (mut replica, mut output) = Replica::open(config.clone(), durable);
-        tail.for_each(|index| accept(&mut replica, index, &mut output));
+        for index in tail {
+            accept(&mut replica, index, &mut output);
+        }
         *engine = Some(replica);
         self.line(&format!("n{} starts", node.0 + 1));
         self.absorb(node, output);

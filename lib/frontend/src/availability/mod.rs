@@ -204,7 +204,7 @@ impl Evidence<'_> {
             return Verdict { voters, ..Verdict::unknown(explanation) };
         }
         // The next failure may be the leader's, so a voter counts only if it also reaches the other voters.
-        let working = Vec::from_iter(report.voters().filter(|voter| self.impairment(voter).is_none()));
+        let working: Vec<_> = report.voters().filter(|voter| self.impairment(voter).is_none()).collect();
         let mut tolerance = largest_connected_group(&working).saturating_sub(report.quorum());
         impaired += &describe_broken_links(&working);
         if let Some((spare, why)) = spare_relays(&report).filter(|_| voters > 1) {
@@ -271,11 +271,11 @@ impl Evidence<'_> {
     fn describe_impaired(&self, report: &LeaderReport, leaderless: &str) -> String {
         let impaired =
             report.members.iter().filter_map(|member| Some((self.impairment(member)?, member.name.as_str())));
-        let mut impaired = Vec::from_iter(impaired);
+        let mut impaired: Vec<_> = impaired.collect();
         impaired.sort_by_key(|(impairment, _)| *impairment);
         let mut text = String::new();
         for group in impaired.chunk_by(|one, other| one.0 == other.0) {
-            let names = Vec::from_iter(group.iter().map(|(_, name)| *name));
+            let names: Vec<_> = group.iter().map(|(_, name)| *name).collect();
             let state = match group[0].0 {
                 Impairment::Down => "down",
                 Impairment::Forked => "on a forked ledger",
@@ -311,7 +311,7 @@ fn describe_broken_links(voters: &[&MemberHealth]) -> String {
     let mut sentences = Vec::new();
     for receiver in voters {
         let senders = voters.iter().filter(|sender| !receiver.hears(sender));
-        let names = Vec::from_iter(senders.map(|sender| sender.name.as_str()));
+        let names: Vec<_> = senders.map(|sender| sender.name.as_str()).collect();
         if !names.is_empty() {
             sentences.push(format!(" {} does not hear {}.", receiver.name, listed(&names)));
         }

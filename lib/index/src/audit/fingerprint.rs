@@ -93,7 +93,9 @@ impl Fingerprint {
         self.scratch.clear();
         self.scratch.extend(mention.day.number().to_be_bytes());
         mention::put(&mut self.scratch, Position(0), mention, None);
-        states.into_iter().for_each(|state| mention::put_state(&mut self.scratch, state));
+        for state in states {
+            mention::put_state(&mut self.scratch, state);
+        }
         keys::hash(seed, &self.scratch)
     }
 

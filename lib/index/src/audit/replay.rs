@@ -88,7 +88,9 @@ impl Audit<'_> {
                 run.add(Subject::Rows(kind), fingerprint.of(&row).ok_or_else(|| Error::malformed("row"))?);
             }
         }
-        run.sums.into_iter().for_each(|(subject, sum)| self.add(end_of_part, subject, sum));
+        for (subject, sum) in run.sums {
+            self.add(end_of_part, subject, sum);
+        }
         Ok(())
     }
 }
@@ -132,7 +134,9 @@ impl Run {
         for (key, value) in of_holds.into_iter().chain(account_metadata::rows(view, &block)?) {
             self.memtable.insert(key, value);
         }
-        bare.iter().for_each(|key| self.add(Subject::Rows(keys::METADATA), fingerprint::of_bytes(view.salt, key, &[])));
+        for key in &bare {
+            self.add(Subject::Rows(keys::METADATA), fingerprint::of_bytes(view.salt, key, &[]));
+        }
         self.work += work_of(&block.header, &changes);
         Ok(())
     }

@@ -27,7 +27,9 @@ impl Writer {
             let position = Position::new(block.header.height, index);
             self.push(memtable, entry.id, position);
             if let Some((_, entry)) = decoded.next_if(|(at, _)| *at == index) {
-                entry.hold_ids().for_each(|id| self.push(memtable, id.as_str().as_bytes(), position));
+                for id in entry.hold_ids() {
+                    self.push(memtable, id.as_str().as_bytes(), position);
+                }
             }
         }
     }

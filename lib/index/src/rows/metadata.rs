@@ -29,7 +29,7 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<(Vec<KeyValue>, Vec<stri
             continue;
         }
         let position = Position::new(block.header.height, *index);
-        let mut prefixes = BTreeSet::from_iter(indexed_pairs(entry).map(|(key, value)| prefix(key, value)));
+        let mut prefixes: BTreeSet<_> = indexed_pairs(entry).map(|(key, value)| prefix(key, value)).collect();
         for id in tagged_holds(entry) {
             let row = prefixes.iter().flatten().copied().collect();
             rows.push((keys::with(&prefix(HOLD_METADATA_KEY, id.as_str()), position.0), row));

@@ -59,9 +59,12 @@ impl OpenRows {
     }
 
     fn write_postings(&mut self, memtable: &mut Memtable, block: &Outline<'_>, changes: &Changes, replay: &Replay) {
-        let (height, day) = (block.header.height, Day::of(block.header.time_ms));
-        let (lines, mut scratch) = (changes.lines(), Vec::new());
-        let (mut next, mut prefetched) = (0, 0);
+        let height = block.header.height;
+        let day = Day::of(block.header.time_ms);
+        let lines = changes.lines();
+        let mut scratch = Vec::new();
+        let mut next = 0;
+        let mut prefetched = 0;
         for (index, entry) in (0..).zip(&block.entries) {
             if next >= prefetched {
                 prefetched = next + self.accounts.prefetch(&lines[next..], memtable);
@@ -108,8 +111,12 @@ fn decoded_operation<'a>(block: &'a Outline<'_>, index: u32) -> &'a Operation {
 /// twice: in its line, and as managed accounts.
 fn repeated_lines(operation: &Operation) -> BTreeMap<&Account, u32> {
     let mut counts = BTreeMap::new();
-    operation.managed_accounts().for_each(|account| *counts.entry(account).or_insert(0) += 1);
-    lineless_steps(operation).for_each(|(.., account)| _ = counts.entry(account).and_modify(|count| *count -= 1));
+    for account in operation.managed_accounts() {
+        *counts.entry(account).or_insert(0) += 1;
+    }
+    for (.., account) in lineless_steps(operation) {
+        _ = counts.entry(account).and_modify(|count| *count -= 1);
+    }
     counts
 }
 
@@ -133,7 +140,8 @@ fn write_closed_period(memtable: &mut Memtable, block: &Outline<'_>, closed_thro
 
 /// The holds, refund totals and drawn amounts that the ledger may evict.
 fn write_finished(memtable: &mut Memtable, block: &Outline<'_>, changes: &Changes) {
-    let (height, seed) = (block.header.height, block.blinding.map(|blinding| blinding.seed));
+    let height = block.header.height;
+    let seed = block.blinding.map(|blinding| blinding.seed);
     for (id, hold) in changes.finished_holds() {
         memtable.insert(keys::with(&keys::named(keys::HOLD, id.as_str()), height), hold.encode());
         if hold.status == PendingStatus::Expired {

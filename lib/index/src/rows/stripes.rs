@@ -61,7 +61,7 @@ pub fn rows(memtable: &Memtable) -> impl Iterator<Item = Result<Row, Error>> {
         Ok((_, stripe)) => {
             let mut keys: Vec<Key> = stripe.as_chunks().0.to_vec();
             keys.sort_unstable();
-            Vec::from_iter(keys.iter().map(|key| Ok((Slice::new(key), Slice::empty()))))
+            keys.iter().map(|key| Ok((Slice::new(key), Slice::empty()))).collect::<Vec<_>>()
         }
         Err(error) => vec![Err(error)],
     })

@@ -80,7 +80,9 @@ impl Placements {
         for (position, siblings) in ended {
             if !siblings.iter().any(|id| state.pendings().get(id).is_some_and(Pending::is_open)) {
                 words.set(position, Tags::HOLDS_ENDED.bits());
-                siblings.iter().for_each(|id| _ = self.0.remove(id.as_str().as_bytes()));
+                for id in siblings.iter() {
+                    _ = self.0.remove(id.as_str().as_bytes());
+                }
             }
         }
         Ok(())

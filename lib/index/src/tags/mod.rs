@@ -46,7 +46,9 @@ impl Writer {
 
     /// Tags the requests of a block, and the earlier ones that it affects. `view` and `state` include the block.
     pub fn write(&mut self, view: &View, block: &Outline<'_>, changes: &Changes, state: &State) -> Result<(), Error> {
-        let (height, day, mut words) = (block.header.height, Day::of(block.header.time_ms), Words::default());
+        let height = block.header.height;
+        let day = Day::of(block.header.time_ms);
+        let mut words = Words::default();
         let mut decoded = block.decoded.iter().peekable();
         for (index, outline) in (0..).zip(&block.entries) {
             let entry = decoded.next_if(|(at, _)| *at == index).map(|(_, entry)| entry);
@@ -64,7 +66,8 @@ impl Writer {
         if words.0.is_empty() {
             return Ok(());
         }
-        let (mut memtable, mut bytes) = (view.memtable.write().unwrap_or_else(PoisonError::into_inner), Vec::new());
+        let mut memtable = view.memtable.write().unwrap_or_else(PoisonError::into_inner);
+        let mut bytes = Vec::new();
         for ((tag, word), bits) in words.0 {
             let window = word / WINDOW_WORDS;
             let row =
@@ -84,7 +87,9 @@ struct Words(BTreeMap<(u32, u64), u64>);
 
 impl Words {
     fn set(&mut self, position: Position, tags: u64) {
-        ones(tags).for_each(|tag| *self.0.entry((tag, position.0 / 64)).or_default() |= 1 << (position.0 % 64));
+        for tag in ones(tags) {
+            *self.0.entry((tag, position.0 / 64)).or_default() |= 1 << (position.0 % 64);
+        }
     }
 }
 

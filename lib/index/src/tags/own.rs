@@ -29,9 +29,11 @@ pub fn tags(outline: &EntryOutline<'_>, entry: Option<&Entry>, day: Day) -> Tags
 
 /// `None` if it only opens accounts.
 fn of_transaction(entry: &Entry, transaction: &Transaction) -> Option<Tags> {
-    let (operation, is_committed) = (&entry.request.operation, entry.outcome == Outcome::Committed);
+    let operation = &entry.request.operation;
+    let is_committed = entry.outcome == Outcome::Committed;
     let kinds = || operation.steps().map(|step| step.kind).filter(|kind| *kind != LineKind::Open);
-    let (first, places_hold) = (kinds().next()?, kinds().any(|kind| kind == LineKind::Hold));
+    let first = kinds().next()?;
+    let places_hold = kinds().any(|kind| kind == LineKind::Hold);
     let is_mixed = kinds().any(|kind| kind != first);
     // The amounts of holds change, and refused steps may take theirs from one.
     let is_ambiguous = match is_committed {

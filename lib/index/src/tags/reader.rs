@@ -56,9 +56,12 @@ impl<'a> Reader<'a> {
         let plain = Tags::step(LineKind::Transfer as u8) | Tags::main(LineKind::Transfer as u8);
         let admits_plain = clauses.iter().any(|clause| clause.admits(plain));
         let used = clauses.iter().fold(0, |used, clause| used | (clause.required | clause.forbidden).bits());
-        let (first, last, mut streams) = (span.start().height(), span.end().height(), Vec::new());
+        let first = span.start().height();
+        let last = span.end().height();
+        let mut streams = Vec::new();
         for tag in ones(used | u64::from(admits_plain) << LAST) {
-            let (start, end) = (key(tag, first / WINDOW_BLOCKS, 0), key(tag, last / WINDOW_BLOCKS, u64::MAX));
+            let start = key(tag, first / WINDOW_BLOCKS, 0);
+            let end = key(tag, last / WINDOW_BLOCKS, u64::MAX);
             for part in
                 view.parts(&Scan { keys: &start[..]..=&end[..], heights: first..=view.height(), is_reverse: true })
             {
@@ -103,13 +106,17 @@ impl<'a> Reader<'a> {
 
     fn load(&mut self, number: u64, work: &mut u64) -> Result<Window, Error> {
         let stored = self.read(number, work)?;
-        let (mut starts, mut counts) = (vec![0; WINDOW_BLOCKS as usize + 1], vec![None; WINDOW_BLOCKS as usize]);
+        let mut starts = vec![0; WINDOW_BLOCKS as usize + 1];
+        let mut counts = vec![None; WINDOW_BLOCKS as usize];
         for word in &stored {
             let length = &mut starts[usize::from(word.block) + 1];
             *length = (usize::from(word.offset) + 1).max(*length);
         }
-        (1..starts.len()).for_each(|block| starts[block] += starts[block - 1]);
-        let (length, mut bitmaps) = (starts[WINDOW_BLOCKS as usize], [const { Vec::<u64>::new() }; 64]);
+        for block in 1..starts.len() {
+            starts[block] += starts[block - 1];
+        }
+        let length = starts[WINDOW_BLOCKS as usize];
+        let mut bitmaps = [const { Vec::<u64>::new() }; 64];
         for &Word { tag, block, offset, bits } in &stored {
             let bitmap = &mut bitmaps[tag as usize];
             bitmap.resize(length, 0);
@@ -120,16 +127,22 @@ impl<'a> Reader<'a> {
         }
         let mut matches = vec![0; length];
         for clause in &self.clauses {
-            let (required, forbidden) = (clause.required.bits(), clause.forbidden.bits());
-            let (set, clear) = (required & !PLAIN | forbidden & PLAIN, forbidden & !PLAIN | required & PLAIN);
+            let required = clause.required.bits();
+            let forbidden = clause.forbidden.bits();
+            let set = required & !PLAIN | forbidden & PLAIN;
+            let clear = forbidden & !PLAIN | required & PLAIN;
             if ones(set).any(|tag| bitmaps[tag as usize].is_empty()) {
                 continue;
             }
             let mut met = vec![u64::MAX; length];
             for (tag, flip) in ones(set).map(|tag| (tag, 0)).chain(ones(clear).map(|tag| (tag, u64::MAX))) {
-                met.iter_mut().zip(&bitmaps[tag as usize]).for_each(|(met, bits)| *met &= bits ^ flip);
+                for (met, bits) in met.iter_mut().zip(&bitmaps[tag as usize]) {
+                    *met &= bits ^ flip;
+                }
             }
-            matches.iter_mut().zip(met).for_each(|(any, met)| *any |= met);
+            for (any, met) in matches.iter_mut().zip(met) {
+                *any |= met;
+            }
         }
         *work += 1 + (stored.len() + length) as u64 / WORDS_PER_COST;
         Ok(Window { number, starts, matches, counts })

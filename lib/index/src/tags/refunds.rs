@@ -13,7 +13,8 @@ use crate::{Error, View, keys};
 const HOLDS_MAX: usize = 4;
 
 pub(super) fn tag(view: &View, changes: &Changes, state: &State, words: &mut Words) -> Result<(), Error> {
-    let (ledger, mut done) = (Lookups { view, state }, BTreeSet::new());
+    let ledger = Lookups { view, state };
+    let mut done = BTreeSet::new();
     for (id, total) in changes.refunds().filter(|(_, total)| total.is_refunded()) {
         // The refunds of a hold also show on its final capture.
         let capture = ledger.hold(id)?.and_then(|hold| hold.ended_by);
@@ -74,13 +75,15 @@ impl Lookups<'_> {
     fn tags(&self, entry: &Entry, height: u64) -> Result<Tags, Error> {
         let original = Original::of(&entry.request);
         let parts = original.refundable(None);
-        let ids = BTreeSet::from_iter(parts.iter().filter_map(|(_, part)| part.hold()));
+        let ids: BTreeSet<_> = parts.iter().filter_map(|(_, part)| part.hold()).collect();
         if ids.len() > HOLDS_MAX || entry.hold_ids().next().is_some() && original.operation.steps().count() > 1 {
             return Ok(perhaps_refunded());
         }
-        let (mut holds, mut totals) = (BTreeMap::new(), BTreeMap::new());
+        let mut holds = BTreeMap::new();
+        let mut totals = BTreeMap::new();
         for id in ids {
-            let (hold, total) = (self.hold(id)?, self.total(id)?);
+            let hold = self.hold(id)?;
+            let total = self.total(id)?;
             // Either can change the answer without another refund of this request.
             let may_grow = hold.as_ref().is_some_and(Pending::is_open) && entry.ids().any(|own| own == id);
             if may_grow || total.as_ref().is_some_and(|total| total.covered.is_some()) {
@@ -95,7 +98,8 @@ impl Lookups<'_> {
         };
         totals.extend(own.map(|own| (&original.id, own)));
         let balance = |part| RefundBalance::of(Some(&original), part, |id| holds.get(id), |id| totals.get(id));
-        let (balances, mut shares) = (Vec::from_iter(parts.iter().filter_map(balance)), Vec::new());
+        let balances = parts.iter().filter_map(balance).collect::<Vec<_>>();
+        let mut shares = Vec::new();
         for balance in &balances {
             let owed = BTreeMap::from_iter(balance.split(balance.left));
             let left = |payer| owed.get(payer).map_or(0, |left| left.amount.get());

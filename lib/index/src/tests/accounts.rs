@@ -36,7 +36,8 @@ fn assert_pages(state: &State, order: &NameOrder) {
 
 #[test]
 fn pages_equal_a_scan_however_many_accounts_are_sorted() {
-    let (mut chain, order) = (IndexedChain::with(&genesis(), Limits::default()), NameOrder::default());
+    let mut chain = IndexedChain::with(&genesis(), Limits::default());
+    let order = NameOrder::default();
     let mut numbers = (0_u64..).map(|number| number * 7_919 % 100_003);
     // Below the threshold for sorting, above it, and with unsorted accounts behind the sorted ones.
     for count in [9_000, 9_000, 300] {
@@ -54,7 +55,9 @@ fn pages_equal_a_scan_however_many_accounts_are_sorted() {
 fn world_first_used_by_a_capture_after_the_snapshot_is_listed() {
     let mut chain =
         IndexedChain::with(&raftbank_ledger::Genesis { accounts: Vec::new(), ..genesis() }, Limits::default());
-    let (from, to, memo) = (account("world"), account("bob"), String::new());
+    let from = account("world");
+    let to = account("bob");
+    let memo = String::new();
     let hold = Operation::Pending { from, to, amount: money(5), timeout_ms: 9, memo, four_eyes: false };
     chain.push(NOON, vec![request("bob", open("bob")), request("hold", hold)]);
     let known = chain.state().account_snapshot();

@@ -63,7 +63,8 @@ fn audit_passes_wherever_flushes_and_snapshots_fall() {
     for seed in 0..cases(6, 200) {
         let limits = Limits { flush_requests: 16 << (seed % 3), merge_segments: 3 };
         let (chain, _) = Random::chain(seed, cases(16, 90), limits);
-        assert!(chain.view().audit(&mut || true).unwrap() && audit(chain.dir.path()).unwrap(), "seed {seed}");
+        assert!(chain.view().audit(&mut || true).unwrap(), "seed {seed}");
+        assert!(audit(chain.dir.path()).unwrap(), "seed {seed}");
     }
 }
 
@@ -125,14 +126,16 @@ fn audit_finds_a_lost_altered_or_misplaced_row_of_each_kind() {
         }
     }
     // The store writes and checks the notes, `t`.
-    assert_eq!(String::from_iter(tried.into_iter().map(char::from)), "abcdeghilmnoprsuw");
+    assert_eq!(tried.into_iter().map(char::from).collect::<String>(), "abcdeghilmnoprsuw");
 }
 
 #[test]
 fn wrong_tags_change_nothing_that_execution_reads() {
     let chain = chain();
     let mut rows = rows_of(&chain.view(), 0);
-    rows.iter_mut().filter(|(key, _)| key[0] == keys::TAG).for_each(|(_, value)| value.fill(1));
+    for (_, value) in rows.iter_mut().filter(|(key, _)| key[0] == keys::TAG) {
+        value.fill(1);
+    }
     let dir = with_rows(&chain, 0, rows);
     let view = open(dir.path());
     Comparison::new(&chain, &view).ids(view.height()).unwrap();
@@ -154,7 +157,8 @@ fn verification_finds_a_wrong_past_balance_digest_or_copy_of_a_header() {
         let mut rows = rows.clone();
         rows[at].1[byte] ^= 2;
         let error = open(with_rows(&chain, 0, rows).path()).audit(&mut || true).unwrap_err().to_string();
-        assert!(error.contains(what) && error.contains("000000000000-000000000001"), "{error}");
+        assert!(error.contains(what), "{error}");
+        assert!(error.contains("000000000000-000000000001"), "{error}");
     }
 }
 

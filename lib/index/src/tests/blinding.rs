@@ -7,7 +7,8 @@ use super::{account, credit, id, money, request};
 use crate::{Error, Limits, keys};
 
 fn hold() -> Operation {
-    let (from, to) = (account("world"), account("alice"));
+    let from = account("world");
+    let to = account("alice");
     Operation::Pending { from, to, amount: money(9), timeout_ms: 1_000_000, memo: String::new(), four_eyes: false }
 }
 
@@ -17,7 +18,8 @@ fn post(number: usize) -> Request {
 }
 
 fn refund(name: &str, number: usize) -> Request {
-    let (id, metadata) = (id(&format!("hold{number}")), Default::default());
+    let id = id(&format!("hold{number}"));
+    let metadata = Default::default();
     let original = Box::new(Original { id, date: None, metadata, operation: hold() });
     request(&format!("{name}{number}"), Operation::Reverse { original, amount: Some(money(1)), memo: String::new() })
 }
@@ -51,7 +53,8 @@ fn restart_during_the_backfill_restores_the_state() {
 fn audit_finds_a_finished_hold_that_differs_from_the_blocks() {
     let mut chain = finalized();
     chain.push(2, vec![post(BACKFILL_PER_BLOCK), request("other", credit("alice", 1))]);
-    let (view, name) = (chain.view(), format!("hold{}", BACKFILL_PER_BLOCK + 1));
+    let view = chain.view();
+    let name = format!("hold{}", BACKFILL_PER_BLOCK + 1);
     assert!(view.audit(&mut || true).unwrap());
     let mut open = chain.state().pendings().get(&id(&name)).unwrap().clone();
     open.status = PendingStatus::Voided;

@@ -55,7 +55,8 @@ pub fn scratch() -> TempDir {
 
 /// The files under a directory, by relative path.
 pub fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let (mut all, mut dirs) = (BTreeMap::new(), vec![dir.to_owned()]);
+    let mut all = BTreeMap::new();
+    let mut dirs = vec![dir.to_owned()];
     while let Some(next) = dirs.pop() {
         for path in crate::listing::list(&next).unwrap() {
             if path.is_dir() {
@@ -127,7 +128,8 @@ impl IndexedChain {
     }
 
     pub fn with(genesis: &Genesis, limits: Limits) -> Self {
-        let (block, dir) = (genesis.block().unwrap(), scratch());
+        let block = genesis.block().unwrap();
+        let dir = scratch();
         let (mut state, delta) = State::new(&block).unwrap();
         state.set_secret(SECRET);
         let mut chain =

@@ -225,7 +225,8 @@ fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
     let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 1_500, merge_segments: 2 });
     let reads = [1, 15].map(|blocks| {
         grow(&mut chain, blocks, 350);
-        let (source, window) = (Counting(chain.view(), Cell::new(0)), HistoryWindow::Newest { lines: 20 });
+        let source = Counting(chain.view(), Cell::new(0));
+        let window = HistoryWindow::Newest { lines: 20 };
         let request = IndexQuery::History { account: "alice".to_owned(), from: None, to: None, window };
         let reply = raftbank_query::answer(&request, &source, &TestSink::new(usize::MAX)).unwrap();
         let NodeReply::History(reply) = reply else { panic!("{reply:?}") };
@@ -233,14 +234,16 @@ fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
         assert_eq!((reply.left_out, reply.moved.before), (credits + 1, credits.into()), "one line opened the account");
         source.1.get()
     });
-    assert!(reads[0] == reads[1] && reads[0] < 80, "{reads:?}");
+    assert!(reads[0] == reads[1], "{reads:?}");
+    assert!(reads[0] < 80, "{reads:?}");
 }
 
 #[test]
 fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
     let mut chain = IndexedChain::begun();
     grow(&mut chain, 41, 2);
-    let (dir, archived) = (directory(&files(chain.dir.path())), chain.view().archived().unwrap());
+    let dir = directory(&files(chain.dir.path()));
+    let archived = chain.view().archived().unwrap();
     let replayed = || {
         let mut count = 0;
         let mut on_progress = |progress| {
@@ -254,7 +257,8 @@ fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
         count
     };
     let snapshots = Snapshot::list(dir.path()).unwrap();
-    assert!(snapshots.len() >= 2 && archived - snapshots[snapshots.len() - 1].height <= 2, "{snapshots:?}");
+    assert!(snapshots.len() >= 2, "{snapshots:?}");
+    assert!(archived - snapshots[snapshots.len() - 1].height <= 2, "{snapshots:?}");
     for snapshot in snapshots.iter().rev() {
         assert_eq!(replayed(), archived - snapshot.height);
         snapshot.remove().unwrap();
@@ -269,10 +273,12 @@ fn old_snapshots_are_thinned_in_proportion_to_their_size() {
     let snapshots = Snapshot::list(chain.dir.path()).unwrap();
     let flush = 2 * 11;
     let [old @ .., previous, newest] = &snapshots[..] else { panic!("{snapshots:?}") };
-    assert!(old.len() >= 2 && newest.work - previous.work == flush, "{snapshots:?}");
+    assert!(old.len() >= 2, "{snapshots:?}");
+    assert!(newest.work - previous.work == flush, "{snapshots:?}");
     for (earlier, later) in [0].into_iter().chain(old.iter().map(|snapshot| snapshot.work)).zip(old) {
         let spacing = std::fs::metadata(&later.path).unwrap().len() / KEPT_BYTES_PER_STEP;
-        assert!(spacing > flush && (spacing..spacing + 2 * flush).contains(&(later.work - earlier)), "{snapshots:?}");
+        assert!(spacing > flush, "{snapshots:?}");
+        assert!((spacing..spacing + 2 * flush).contains(&(later.work - earlier)), "{snapshots:?}");
     }
 }
 
@@ -281,9 +287,9 @@ fn consecutive_blocks_are_read_with_few_seeks_in_either_direction() {
     let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 1_600, merge_segments: 16 });
     grow(&mut chain, 200, 1);
     let last = chain.view().archived().unwrap();
-    let forward = Vec::from_iter(1..=last);
+    let forward: Vec<_> = (1..=last).collect();
     let read = |view: &View, height| view.entry(Position::new(height, 0)).unwrap();
-    let expected = Vec::from_iter(forward.iter().map(|height| read(&chain.view(), *height)));
+    let expected: Vec<_> = forward.iter().map(|height| read(&chain.view(), *height)).collect();
     for heights in [forward.clone(), forward.into_iter().rev().collect()] {
         let view = chain.view();
         for (step, height) in heights.into_iter().enumerate() {
@@ -294,6 +300,7 @@ fn consecutive_blocks_are_read_with_few_seeks_in_either_direction() {
             }
         }
         let seeks = view.chunks.read_ahead().seeks;
-        assert!(last == 200 && seeks < 16, "{seeks} seeks for {last} blocks");
+        assert_eq!(last, 200, "{seeks} seeks for {last} blocks");
+        assert!(seeks < 16, "{seeks} seeks for {last} blocks");
     }
 }

@@ -13,7 +13,8 @@ use crate::{Indexer, merge, seal};
 fn steps(before: &Files, after: &Files) -> Vec<Files> {
     let mut new: Vec<_> = after.iter().filter(|(name, _)| !before.contains_key(*name)).collect();
     new.sort_by_key(|(name, _)| (Snapshot::named((*name).clone()).is_some(), name.ends_with(seal::NAME)));
-    let (mut now, mut all) = (before.clone(), Vec::new());
+    let mut now = before.clone();
+    let mut all = Vec::new();
     for (name, bytes) in new {
         for length in [bytes.len() / 2, bytes.len()] {
             now.insert(name.clone(), bytes[..length].to_vec());
@@ -64,7 +65,8 @@ fn crash_at_any_step_loses_no_sealed_segment() {
 #[test]
 fn segments_and_snapshots_beyond_the_committed_blocks_are_dropped() {
     let (chain, mut random) = Random::chain(2, 14, LIMITS);
-    let (dir, view) = (directory(&files(chain.dir.path())), chain.view());
+    let dir = directory(&files(chain.dir.path()));
+    let view = chain.view();
     let kept = view.segments[view.segments.len() - 2].span.last;
     let mut is_committed = |view: &crate::View| Ok(view.height() <= kept);
     let inventory = crate::Inventory::of(dir.path(), OWNER, &mut is_committed, &mut drop, &mut Vec::new()).unwrap();

@@ -45,7 +45,8 @@ fn survive(files: &Files, chain: &IndexedChain, random: &mut Random) -> bool {
 fn corrupt_file_never_changes_a_response() {
     let (chain, mut random) = Random::chain(2, 14, LIMITS);
     let intact = files(chain.dir.path());
-    assert!(intact.keys().any(|name| Snapshot::named(name.clone()).is_some()) && chain.view().segments.len() > 1);
+    assert!(intact.keys().any(|name| Snapshot::named(name.clone()).is_some()));
+    assert!(chain.view().segments.len() > 1);
     let mut found_late = 0;
     for (name, bytes) in &intact {
         let mut corrupted = vec![None, Some(bytes[..random.below(bytes.len().max(1) as u64) as usize].to_vec())];
@@ -92,9 +93,11 @@ fn files_of_another_index_are_rejected() {
     let (chain, mut random) = Random::chain(2, 9, LIMITS);
     let intact = files(chain.dir.path());
     let is_table = |name: &Path| name.to_string_lossy().contains("tables");
-    let (mut same_length, mut tries) = (0, 0..500);
+    let mut same_length = 0;
+    let mut tries = 0..500;
     while same_length == 0 {
-        let (other, is_first) = (scratch(), tries.next().expect("some table has the same length") == 0);
+        let other = scratch();
+        let is_first = tries.next().expect("some table has the same length") == 0;
         catch_up(&mut open_index(other.path(), LIMITS).unwrap(), &chain.blocks).unwrap();
         let other = files(other.path());
         for (name, bytes) in &other {
@@ -150,7 +153,8 @@ fn scrub_removes_a_corrupt_snapshot() {
 #[test]
 fn segments_of_another_node_are_discarded() {
     let (chain, _) = Random::chain(2, 9, LIMITS);
-    let (dir, mut notes) = (directory(&files(chain.dir.path())), Vec::new());
+    let dir = directory(&files(chain.dir.path()));
+    let mut notes = Vec::new();
     let inventory = crate::Inventory::of(dir.path(), 8, &mut |_| Ok(true), &mut drop, &mut notes).unwrap();
     let indexer = Indexer::open(inventory, LIMITS, &mut drop).unwrap();
     assert_eq!((indexer.index().view().archived(), files(dir.path()).len()), (None, 0));

@@ -9,7 +9,9 @@ use crate::keys;
 fn id_hash_and_the_filter_bits_do_not_change() {
     let hashes = [1, 8, 16, 36, 64].map(|length| keys::hash(0x0123_4567_89ab_cdef, &vec![b'x'; length]));
     let mut filter = Filter::new(20, 1_000);
-    (0..1_000).for_each(|number| _ = filter.insert_hash(keys::hash(7, format!("id-{number}").as_bytes())));
+    for number in 0..1_000 {
+        _ = filter.insert_hash(keys::hash(7, format!("id-{number}").as_bytes()));
+    }
     let stored = (filter.as_bytes().len(), crc32fast::hash(filter.as_bytes()));
     let expected = [
         0xe554_abe1_4d04_80a4,

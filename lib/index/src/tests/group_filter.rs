@@ -27,7 +27,7 @@ fn ids(prefix: &str, count: u64) -> Vec<RequestId> {
 fn assert_finds_all(view: &View) {
     let all = ids("r", view.height() * BLOCK_REQUESTS);
     assert!(all.iter().all(|id| view.may_contain(std::slice::from_ref(id))));
-    let some = Vec::from_iter(all.into_iter().step_by(29));
+    let some: Vec<_> = all.into_iter().step_by(29).collect();
     assert!(some.iter().all(|id| view.find(id).unwrap().is_some()));
     assert_eq!(view.fetch(some.clone(), view.height()).unwrap().found.len(), some.len());
 }
@@ -46,7 +46,7 @@ fn large_segments_share_filters_across_restarts() {
     }
     let view = chain.view();
     let members = view.groups().filter(|(group, _)| group.is_some()).map(|(_, members)| members.len());
-    assert_eq!(Vec::from_iter(members), [4, 3]);
+    assert_eq!(members.collect::<Vec<_>>(), [4, 3]);
     assert_finds_all(&view);
     assert!(view.audit(&mut || true).unwrap());
     let passed = ids("new", 10_000).into_iter().filter(|id| view.may_contain(std::slice::from_ref(id))).count();
@@ -60,7 +60,8 @@ fn missing_corrupt_outdated_or_foreign_group_filter_forgets_no_id() {
     let older = files(chain.dir.path());
     grow(&mut chain, 8);
     grow(&mut other, 17);
-    let (intact, foreign) = (files(chain.dir.path()), files(other.dir.path()));
+    let intact = files(chain.dir.path());
+    let foreign = files(other.dir.path());
     let name = group_file(&intact);
     let mut flipped = intact[&name].clone();
     flipped[100] ^= 1;

@@ -31,13 +31,15 @@ fn history(seed: u64) -> Vec<(Block, Delta)> {
     state.set_secret(SECRET);
     let mut history = vec![(genesis, delta)];
     for round in 0..ROUNDS {
-        let (mut batch, name) = (random.batch(), |what: &str| format!("{what}{round}"));
+        let mut batch = random.batch();
+        let name = |what: &str| format!("{what}{round}");
         // A refusal names new accounts in another order than they are opened in, and the next block names them again.
         batch.push(request(&name("early"), transfer(&name("y"), &name("x"))));
         batch.extend(["x", "y"].map(|account| request(&name(account), open(&name(account)))));
         batch.push(request(&name("next"), credit(&format!("x{}", round.saturating_sub(1)), 1)));
         if state.level() == 3 && round % 5 == 0 {
-            let (from, all) = (Day::of(random.time_ms - 6 * DAY), Attestation::new(Prefix::parse("a").unwrap()));
+            let from = Day::of(random.time_ms - 6 * DAY);
+            let all = Attestation::new(Prefix::parse("a").unwrap());
             batch.push(request(&name("reopen"), Operation::ReopenPeriod { from }));
             batch.push(request(&name("attest"), Operation::Attest(Box::new(all))));
         }
@@ -78,7 +80,8 @@ fn contents(indexer: &Indexer) -> Contents {
     let segments = view.segments.iter().filter(|segment| segment.span.last == view.height()).map(|segment| {
         (segment.range(&[0][..]..=&[0xff][..]).map(Result::unwrap).collect(), segment.filter.as_bytes().to_vec())
     });
-    let (mut replay, mut present) = (indexer.replay.clone().unwrap(), Vec::new());
+    let mut replay = indexer.replay.clone().unwrap();
+    let mut present = Vec::new();
     replay.evict();
     replay.write_snapshot(|bytes| std::io::Write::write_all(&mut present, bytes)).unwrap();
     let stored = Snapshot::list(&view.tables.dir).unwrap().into_iter().map(|file| std::fs::read(file.path).unwrap());
@@ -101,12 +104,13 @@ impl Follower {
 
     /// Executes up to `ahead` more blocks than the next, and commits the next.
     fn commit_next(&mut self, blocks: &[Block], ahead: usize) {
-        let (view, blocks) = (self.indexer.index().view(), &blocks[self.state.tip().height as usize + 1..]);
+        let view = self.indexer.index().view();
+        let blocks = &blocks[self.state.tip().height as usize + 1..];
         self.state.evict(view.archived().unwrap());
         for block in blocks.iter().take(1 + ahead).skip(self.uncommitted.len()) {
             let ids = self.state.lookup(block.entries.iter().map(|entry| &entry.request));
             let fetched = view.fetch(ids, view.archived().unwrap()).unwrap();
-            let parents = Vec::from_iter(blocks.iter().map(|block| &block.header).zip(&self.uncommitted));
+            let parents: Vec<_> = blocks.iter().map(|block| &block.header).zip(&self.uncommitted).collect();
             let executed = self.state.check_with(&fetched, &parents, block).unwrap();
             self.uncommitted.push_back(executed);
         }
@@ -117,12 +121,15 @@ impl Follower {
 
 #[test]
 fn executed_and_replayed_blocks_give_the_same_index() {
-    let (mut verbs, mut statuses, mut has_backfill) = (BTreeSet::new(), BTreeSet::new(), false);
+    let mut verbs = BTreeSet::new();
+    let mut statuses = BTreeSet::new();
+    let mut has_backfill = false;
     let mut kinds = BTreeSet::new();
     for seed in 0..cases(6, 200) {
         let (blocks, deltas): (Vec<_>, Vec<_>) = history(seed).into_iter().unzip();
         let [(mut replayed, _replayed_dir), (mut leader, _leader_dir), (follower, follower_dir)] = twins(&blocks[0]);
-        let (mut follower, mut random) = (Follower::start(follower), Random::new(seed));
+        let mut follower = Follower::start(follower);
+        let mut random = Random::new(seed);
         for (height, (block, delta)) in blocks.iter().zip(deltas).enumerate().skip(1) {
             let committed = block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed);
             verbs.extend(committed.map(|entry| entry.request.verb()));
@@ -176,7 +183,8 @@ fn rejection(chain: &mut IndexedChain, mut state: State, operation: Operation, i
 fn changes_of_a_corrupt_state_or_another_block_are_rejected() {
     let mut chain = IndexedChain::begun();
     chain.push(2, vec![request("first", credit("alice", 5))]);
-    let (intact, before) = (chain.state().clone(), contents(chain.indexer()));
+    let intact = chain.state().clone();
+    let before = contents(chain.indexer());
     let corrupt = |name: &str| {
         let mut state = intact.clone();
         state.corrupt_balance_for_tests(&account(name), 64);
@@ -193,14 +201,18 @@ fn changes_of_a_corrupt_state_or_another_block_are_rejected() {
 fn flushing_in_the_background_gives_the_same_index() {
     let all_rows = |indexer: &Indexer| {
         let segments = indexer.index().view().segments;
-        Vec::from_iter(segments.iter().flat_map(|segment| segment.range(&[0][..]..=&[0xff][..]).map(Result::unwrap)))
+        segments
+            .iter()
+            .flat_map(|segment| segment.range(&[0][..]..=&[0xff][..]).map(Result::unwrap))
+            .collect::<Vec<_>>()
     };
     for seed in 0..cases(3, 100) {
-        let blocks = Vec::from_iter(history(seed).into_iter().map(|(block, _)| block));
+        let blocks: Vec<_> = history(seed).into_iter().map(|(block, _)| block).collect();
         let [(mut plain, _plain_dir), (mut rebuilt, _rebuilt_dir), _] = twins(&blocks[0]);
         catch_up(&mut plain, &blocks).unwrap();
         rebuilt.rebuild(&mut drop, |indexer, _| catch_up(indexer, &blocks)).unwrap();
-        assert!(contents(&rebuilt) == contents(&plain) && all_rows(&rebuilt) == all_rows(&plain), "seed {seed}");
+        assert!(contents(&rebuilt) == contents(&plain), "seed {seed}");
+        assert!(all_rows(&rebuilt) == all_rows(&plain), "seed {seed}");
         assert_eq!(rebuilt.state().unwrap().tip(), plain.state().unwrap().tip());
     }
 }

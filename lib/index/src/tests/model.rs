@@ -68,12 +68,15 @@ pub type Span = (Option<When>, Option<When>);
 
 impl<'a> Model<'a> {
     pub fn new(blocks: &[Block], states: &'a [State]) -> Self {
-        let (mut requests, mut holds) = (Vec::new(), BTreeMap::new());
+        let mut requests = Vec::new();
+        let mut holds = BTreeMap::new();
         let mut still_held: BTreeMap<RequestId, u64> = BTreeMap::new();
         for block in blocks {
-            let (height, time_ms) = (block.header.height, block.header.time_ms);
+            let height = block.header.height;
+            let time_ms = block.header.time_ms;
             for (index, entry) in (0..).zip(&block.entries) {
-                let (request, is_committed) = (&entry.request, entry.outcome == Outcome::Committed);
+                let request = &entry.request;
+                let is_committed = entry.outcome == Outcome::Committed;
                 let steps = request
                     .transaction()
                     .iter()
@@ -116,8 +119,9 @@ impl<'a> Model<'a> {
                 {
                     hold.amount.amount = Amount::new(still_held[&id]).unwrap();
                 }
-                let (pending, mut named, mut changes) =
-                    (hold.as_ref().map(|hold| &hold.0), Vec::new(), BTreeMap::new());
+                let pending = hold.as_ref().map(|hold| &hold.0);
+                let mut named = Vec::new();
+                let mut changes = BTreeMap::new();
                 accounts_named(&request.operation, pending, |account| named.push(account.clone()));
                 if is_committed {
                     postings(&request.operation, pending, |account, change| {
@@ -179,11 +183,13 @@ impl<'a> Model<'a> {
     fn select(&self, account: Option<&Account>, span: Span) -> (Vec<&Booked>, MovedReply) {
         let (from, to) = self.heights(span);
         let state = account.and_then(|account| self.states[to as usize].prove(account).0).map(|state| state.encode());
-        let (mut within, mut moved) = (Vec::new(), MovedReply { from, to, before: 0, after: 0, state });
+        let mut within = Vec::new();
+        let mut moved = MovedReply { from, to, before: 0, after: 0, state };
         for booked in self.requests.iter().filter(|booked| booked.moved.height <= to) {
             let Entry { request, outcome } = &booked.moved.entry;
             let is_payment = request.operation.moves_money() && *outcome == Outcome::Committed;
-            let (change, day) = (account.map_or(0, |account| booked.change(account)), booked.day.number());
+            let change = account.map_or(0, |account| booked.change(account));
+            let day = booked.day.number();
             if booked.moved.height < from || matches!(span.0, Some(When::Day(first)) if day < first) {
                 moved.before += change;
             } else if matches!(span.1, Some(When::Day(last)) if day > last) {
@@ -301,7 +307,8 @@ impl<'a> Model<'a> {
     pub fn search(&self, query: &SearchQuery) -> Vec<MovementRow> {
         let (first, last) = self.heights((query.from, query.to));
         let is_match = |booked: &&Booked| {
-            let (request, day) = (&booked.moved.entry.request, self.listed_day(&booked.moved).number());
+            let request = &booked.moved.entry.request;
+            let day = self.listed_day(&booked.moved).number();
             (first..=last).contains(&booked.moved.height)
                 && !matches!(query.from, Some(When::Day(first)) if day < first)
                 && !matches!(query.to, Some(When::Day(last)) if day > last)

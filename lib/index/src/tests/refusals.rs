@@ -18,7 +18,7 @@ fn old_refusals_have_the_cause_that_execution_found() {
         for (block, before) in chain.blocks[1..].iter().zip(&chain.states) {
             let executed = before.execute(block.entries.iter().map(|entry| &entry.request), block.header.time_ms);
             let blames = BTreeMap::from_iter(executed.blames);
-            let positions = Vec::from_iter((0..block.entries.len() as u32).map(|index| (block.header.height, index)));
+            let positions: Vec<_> = (0..block.entries.len() as u32).map(|index| (block.header.height, index)).collect();
             let causes = explain(&chain.view(), &positions, || Some(()), &TestSink::new(usize::MAX)).unwrap();
             for ((index, entry), cause) in (0..).zip(&block.entries).zip(causes) {
                 let expected = match entry.request.transaction() {
@@ -42,7 +42,7 @@ fn resolved_refund_leaves_nothing_and_its_retry_is_a_duplicate() {
     for seed in 2..cases(6, 24) {
         let (mut chain, random) = Random::chain(seed, 15, SMALL);
         let entries = chain.blocks[1..].iter().flat_map(|block| &block.entries);
-        let payments = Vec::from_iter(entries.flat_map(|entry| entry.ids()).map(ToString::to_string));
+        let payments: Vec<_> = entries.flat_map(|entry| entry.ids()).map(ToString::to_string).collect();
         for payment in payments.into_iter().take(60) {
             let resolve = |chain: &super::chain::IndexedChain, name: &str| {
                 let query = RefundQuery { payment: payment.clone(), step: None, as_step: false, id: Some(name.into()) };

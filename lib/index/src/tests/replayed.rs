@@ -49,7 +49,8 @@ impl<'a> Comparison<'a> {
     }
 
     pub fn blocks(&self) -> Result<(), QueryError> {
-        let (blocks, mut signed) = (&self.chain.blocks[..self.model.states.len()], Vec::new());
+        let blocks = &self.chain.blocks[..self.model.states.len()];
+        let mut signed = Vec::new();
         for (height, block) in (0..).zip(blocks) {
             assert_eq!(self.view.block(height)?, block.encode());
             let is_signed = block.entries.iter().any(|entry| {
@@ -70,7 +71,8 @@ impl<'a> Comparison<'a> {
 
     fn span(&self, random: &mut Random, kinds: u64) -> Span {
         let head = self.model.head();
-        let (kind, days) = (random.below(kinds), (random.time_ms - NOON) / DAY + 12);
+        let kind = random.below(kinds);
+        let days = (random.time_ms - NOON) / DAY + 12;
         let mut ends = [0, 0].map(|_| match kind {
             0 => random.below(head + 1),
             1 => self.model.states[random.below(head + 1) as usize].tip().time_ms + random.below(3) - 1,
@@ -93,13 +95,15 @@ impl<'a> Comparison<'a> {
     pub fn queries(&self, random: &mut Random) -> Result<(), QueryError> {
         let account = random.pick(&random.accounts());
         for only in [Some(&account), None].into_iter().take(1 + usize::from(random.one_in(4))) {
-            let ((from, to), after) = (self.span(random, 3), self.cursor(random));
+            let (from, to) = self.span(random, 3);
+            let after = self.cursor(random);
             let request = NodeRequest::Movements { account: only.map(ToString::to_string), from, to, after };
             let (rows, moved) = self.model.movements(only, (from, to), after);
             assert_eq!(self.ask(&request)?, (rows, NodeReply::Moved(moved)), "{request:?}");
         }
 
-        let ((from, to), lines) = (self.span(random, 2), random.pick(&[0, 1, 2, 5, 20]));
+        let (from, to) = self.span(random, 2);
+        let lines = random.pick(&[0, 1, 2, 5, 20]);
         let windows = [HistoryWindow::Newest { lines }, HistoryWindow::Oldest { after: self.cursor(random), lines }];
         for window in windows {
             let request = NodeRequest::History { account: account.to_string(), from, to, window };
@@ -109,9 +113,11 @@ impl<'a> Comparison<'a> {
 
         let only = random.one_in(2).then(|| account.to_string());
         let (from, to) = self.span(random, 3);
-        let (metadata, limit) = (Vec::from_iter(random.one_in(2).then(|| random.pair())), random.pick(&[3, 50]));
+        let metadata = Vec::from_iter(random.one_in(2).then(|| random.pair()));
+        let limit = random.pick(&[3, 50]);
         let mut query = SearchQuery { account: only, metadata, from, to, limit, ..SearchQuery::default() };
-        let (expected, mut found) = (self.model.search(&query), Vec::new());
+        let expected = self.model.search(&query);
+        let mut found = Vec::new();
         loop {
             let (rows, NodeReply::Searched(end)) = self.ask(&NodeRequest::Search(Box::new(query.clone())))? else {
                 panic!()
@@ -123,7 +129,8 @@ impl<'a> Comparison<'a> {
                 break;
             }
         }
-        assert!(expected.starts_with(&found) && (query.before.is_some() || found.len() == expected.len()), "{query:?}");
+        assert!(expected.starts_with(&found), "{query:?}");
+        assert!(query.before.is_some() || found.len() == expected.len(), "{query:?}");
 
         let height = self.model.head() - self.model.head().min(lines);
         assert_eq!(self.view.account_metadata(&account, height)?, self.model.account_metadata(&account, height));
@@ -139,7 +146,8 @@ impl<'a> Comparison<'a> {
     }
 
     pub fn proof(&self, random: &mut Random) -> Result<(), QueryError> {
-        let (account, height) = (random.pick(&random.accounts()).to_string(), random.below(self.model.head() + 1));
+        let account = random.pick(&random.accounts()).to_string();
+        let height = random.below(self.model.head() + 1);
         let expected = raftbank_query::balance_proof(&account, &self.model.states[height as usize], true)?;
         assert_eq!(self.ask(&NodeRequest::SaltedBalanceAt { account, height })?.1, expected);
         Ok(())
@@ -148,10 +156,11 @@ impl<'a> Comparison<'a> {
     /// The holds and refund totals from the index must be those of the state.
     fn details(&self, id: &RequestId, entry: &raftbank_ledger::Entry) -> Result<(), QueryError> {
         let NodeReply::Details(details) = self.ask(&NodeRequest::Details { id: id.to_string() })?.1 else { panic!() };
-        let (state, ids) = (&self.model.states[self.model.head() as usize], raftbank_query::DetailIds::of(entry, id));
-        let holds = Vec::from_iter(ids.holds.iter().filter_map(|id| Some((id, state.pendings().get(id)?))));
+        let state = &self.model.states[self.model.head() as usize];
+        let ids = raftbank_query::DetailIds::of(entry, id);
+        let holds: Vec<_> = ids.holds.iter().filter_map(|id| Some((id, state.pendings().get(id)?))).collect();
         let rows = holds.iter().map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() });
-        let counted = BTreeSet::from_iter(holds.iter().map(|(id, _)| *id).chain(ids.payment));
+        let counted: BTreeSet<_> = holds.iter().map(|(id, _)| *id).chain(ids.payment).collect();
         let totals = counted.into_iter().filter_map(|id| Some((id.to_string(), state.returned(id)?.encode())));
         assert_eq!(details.entry.entry, entry.encode());
         assert_eq!((details.holds, details.totals), (rows.collect(), totals.collect()), "{entry:?}");
@@ -164,7 +173,9 @@ impl<'a> Comparison<'a> {
             let expected = (Position::new(moved.height, moved.index), moved.time_ms, moved.entry.clone());
             assert_eq!(self.view.find(id)?, Some(expected));
             assert_eq!(self.ask(&NodeRequest::Refunds { payment: id.to_string() })?.0, self.model.refunds(id));
-            moved.entry.ids().try_for_each(|id| self.details(id, &moved.entry))?;
+            for id in moved.entry.ids() {
+                self.details(id, &moved.entry)?;
+            }
         }
         for (id, hold) in self.model.states[self.model.head() as usize].pendings().rows() {
             let steps = self.model.hold_steps(id);
@@ -181,7 +192,8 @@ impl<'a> Comparison<'a> {
 
 /// A node's response from memory alone.
 fn expired(state: &State, (after_ms, after_id): &(u64, String), until_ms: u64) -> HeldReply {
-    let (height, time_ms) = (state.tip().height, state.tip().time_ms);
+    let height = state.tip().height;
+    let time_ms = state.tip().time_ms;
     let holds = state.pendings().expired((*after_ms, RequestId::parse(after_id).ok()), until_ms.min(time_ms));
     let rows = holds.map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() }).collect();
     HeldReply { height, time_ms, rows, next: None }
@@ -202,7 +214,8 @@ fn compare_expired(chain: &IndexedChain, evicting: &State, random: &mut Random) 
 pub fn assert_same(restored: &State, expected: &State) {
     assert_eq!((restored.tip(), restored.log()), (expected.tip(), expected.log()));
     assert_eq!((restored.members(), restored.assets()), (expected.members(), expected.assets()));
-    assert!(restored.accounts().eq(expected.accounts()) && restored.values().eq(expected.values()));
+    assert!(restored.accounts().eq(expected.accounts()));
+    assert!(restored.values().eq(expected.values()));
     assert!(restored.pendings().open().eq(expected.pendings().open()));
 }
 
@@ -264,7 +277,9 @@ fn every_response_equals_a_replay_of_the_chain() {
                 if let Some(archived) = view.archived() {
                     comparison.ids(random.below(archived + 1)).unwrap();
                 }
-                (0..8).for_each(|_| comparison.queries(&mut random).unwrap());
+                for _ in 0..8 {
+                    comparison.queries(&mut random).unwrap();
+                }
                 comparison.proof(&mut random).unwrap();
                 if round == 1 {
                     comparison.requests().unwrap();
@@ -294,21 +309,27 @@ fn pages_of_expired_holds_continue_from_the_archive_into_memory() {
     chain.push(2, vec![request("in", credit("alice", 9_000))]);
     for (time_ms, count) in [(10, 1_300), (20, 900)] {
         let hold = |number: u64| {
-            let (from, to, timeout_ms, memo) = (account("alice"), account("world"), 1 + number % 3, String::new());
+            let from = account("alice");
+            let to = account("world");
+            let timeout_ms = 1 + number % 3;
+            let memo = String::new();
             let hold = Operation::Pending { from, to, amount: money(1), timeout_ms, memo, four_eyes: false };
             request(&format!("{time_ms}-{number}"), hold)
         };
         chain.push(time_ms, (0..count).map(hold).collect());
     }
     chain.push(30, Vec::new());
-    let (evicting, mut rows, mut pages) = (chain.indexer().state().unwrap(), Vec::new(), 0);
+    let evicting = chain.indexer().state().unwrap();
+    let mut rows = Vec::new();
+    let mut pages = 0;
     assert_eq!(evicting.pendings().rows().len(), 900);
     let mut next = Some((0, String::new()));
     while let Some(after) = next {
         let page = raftbank_query::expired(&chain.view(), expired(&evicting, &after, 99), &after, 99).unwrap();
         let NodeReply::Held(page) = page else { panic!("{page:?}") };
         rows.extend(page.rows);
-        (next, pages) = (page.next, pages + 1);
+        next = page.next;
+        pages += 1;
     }
     assert_eq!((pages, rows.len()), (3, 2_200));
     assert_eq!(rows, expired(chain.state(), &(0, String::new()), 99).rows);
@@ -316,7 +337,8 @@ fn pages_of_expired_holds_continue_from_the_archive_into_memory() {
 
 #[test]
 fn audit_finds_an_id_that_was_paid_again_after_its_eviction() {
-    let (mut chain, batch) = (IndexedChain::begun(), [request("twice", credit("alice", 1))]);
+    let mut chain = IndexedChain::begun();
+    let batch = [request("twice", credit("alice", 1))];
     chain.push(2, batch.to_vec());
     chain.indexer().flush().unwrap();
     let state = chain.indexer().state().unwrap();

@@ -19,7 +19,10 @@ fn transfer(from: &str, to: &str, amount: u64) -> Operation {
 }
 
 fn hold(amount: u64, memo: &str) -> Operation {
-    let (from, to, amount, memo) = (account("alice"), account("bob"), money(amount), memo.to_owned());
+    let from = account("alice");
+    let to = account("bob");
+    let amount = money(amount);
+    let memo = memo.to_owned();
     Operation::Pending { from, to, amount, timeout_ms: 30 * DAY, memo, four_eyes: false }
 }
 
@@ -247,7 +250,8 @@ fn unknown_account_is_empty_and_invalid_name_is_refused() {
 #[test]
 fn invalid_span_is_refused() {
     let chain = sample_chain();
-    let (height, time) = (|height| Some(When::Height(height)), |time| Some(When::Time(time)));
+    let height = |height| Some(When::Height(height));
+    let time = |time| Some(When::Time(time));
     let spans = [
         (height(3), height(2)),
         (height(6), None),
@@ -354,17 +358,24 @@ fn stream_stops_when_the_client_disconnects() {
 /// Each row carries its hold, so the rows are larger than the block.
 #[test]
 fn block_full_of_captures_is_split_into_several_replies() {
-    let (alice, bob, memo) = ("a".repeat(64), "b".repeat(64), "m".repeat(256));
+    let alice = "a".repeat(64);
+    let bob = "b".repeat(64);
+    let memo = "m".repeat(256);
     let mut chain = IndexedChain::begun();
     chain.push(2, vec![request("a", open(&alice)), request("b", open(&bob)), request("c", credit(&alice, 1 << 20))]);
     let id = |kind, number| format!("{kind}{number:0>50}");
     let holds = |number| {
-        let (from, to, amount, memo) = (account(&alice), account(&bob), money(1), memo.clone());
+        let from = account(&alice);
+        let to = account(&bob);
+        let amount = money(1);
+        let memo = memo.clone();
         let hold = Operation::Pending { from, to, amount, timeout_ms: 9, memo, four_eyes: false };
         request(&id("hold", number), hold)
     };
     let part = cases(512, 4_096);
-    (0..4).for_each(|number| chain.push(2, (number * part..(number + 1) * part).map(holds).collect()));
+    for number in 0..4 {
+        chain.push(2, (number * part..(number + 1) * part).map(holds).collect());
+    }
     chain.push(2, (0..4 * part).map(|number| request(&id("post", number), post(&id("hold", number), 1))).collect());
     let query = query(Some(&alice), Some(When::Height(6)), None, None);
     let (replies, _) = chain.ask(&query);

@@ -10,7 +10,8 @@ use crate::{Error, os_error};
 
 #[test]
 fn merged_segments_leave_no_open_file() {
-    let ((chain, _), dir) = (Random::chain(2, 20, LIMITS), scratch());
+    let (chain, _) = Random::chain(2, 20, LIMITS);
+    let dir = scratch();
     let mut indexer = open_index(dir.path(), LIMITS).unwrap();
     catch_up(&mut indexer, &chain.blocks).unwrap();
     assert!(indexer.index().view().segments[0].span.level > 0);
@@ -18,7 +19,8 @@ fn merged_segments_leave_no_open_file() {
     let root = dir.path().canonicalize().unwrap();
     let open = fs::read_dir("/proc/self/fd").unwrap().filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
     let open: Vec<_> = open.filter(|path| path.starts_with(&root)).collect();
-    assert!(!open.is_empty() && open.iter().all(|path| path.exists()), "{open:?}");
+    assert!(!open.is_empty(), "{open:?}");
+    assert!(open.iter().all(|path| path.exists()), "{open:?}");
 }
 
 #[test]

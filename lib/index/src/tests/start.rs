@@ -32,8 +32,11 @@ fn steps_bring_a_snapshot_due_and_their_replay_evicts() {
         chain.indexer().flush().unwrap();
         assert_eq!(Snapshot::list(chain.dir.path()).unwrap().last().unwrap().height, chain.head());
     }
-    let (snapshots, view) = (Snapshot::list(chain.dir.path()).unwrap(), chain.view());
-    snapshots.iter().for_each(|snapshot| snapshot.remove().unwrap());
+    let snapshots = Snapshot::list(chain.dir.path()).unwrap();
+    let view = chain.view();
+    for snapshot in &snapshots {
+        snapshot.remove().unwrap();
+    }
     let restored = view.restore(chain.head(), &mut |_, _| Ok::<_, Error>(())).unwrap();
     assert_eq!(restored.work, snapshots.last().unwrap().work);
     assert!(restored.replay.state().pendings().get(&id("first-0")).is_none());
@@ -42,13 +45,15 @@ fn steps_bring_a_snapshot_due_and_their_replay_evicts() {
 
 #[test]
 fn start_loads_one_leaf_for_a_payment_with_many_refunds() {
-    let (mut chain, original) = (funded(), Box::new(Original::of(&request("cash", credit("alice", 1_000)))));
+    let mut chain = funded();
+    let original = Box::new(Original::of(&request("cash", credit("alice", 1_000))));
     for number in 0..20 {
         let refund = Operation::Reverse { original: original.clone(), amount: Some(money(1)), memo: String::new() };
         chain.push(NOON, vec![request(&format!("back-{number}"), refund)]);
     }
     chain.indexer().flush().unwrap();
-    let (view, replay) = (chain.view(), chain.indexer().replay.clone().unwrap());
+    let view = chain.view();
+    let replay = chain.indexer().replay.clone().unwrap();
     assert_eq!(view.evicted_leaves(&replay, &mut drop).unwrap().len(), 1);
     view.finish(replay, &mut drop).unwrap();
 }

@@ -24,7 +24,9 @@ fn tagged(request: Request, key: &str, value: &str) -> Request {
 }
 
 fn hold(name: &str, units: u64) -> Request {
-    let (from, to, memo) = (account("alice"), account("shop"), String::new());
+    let from = account("alice");
+    let to = account("shop");
+    let memo = String::new();
     request(name, Operation::Pending { from, to, amount: money(units), timeout_ms: DAY, memo, four_eyes: false })
 }
 
@@ -37,7 +39,8 @@ fn adjust(name: &str, hold: &str, units: u64) -> Request {
 }
 
 fn draw(name: &str, units: Option<u64>) -> Request {
-    let (from, to) = (vec![account("promo"), account("alice")], account("shop"));
+    let from = vec![account("promo"), account("alice")];
+    let to = account("shop");
     steps(name, vec![Step::Draw { from, to, amount: units.map(money), memo: String::new() }])
 }
 
@@ -118,7 +121,8 @@ fn refund_rest(chain: &mut IndexedChain, payment: &str) -> u64 {
 
 #[test]
 fn each_capture_has_its_own_amount_metadata_and_refunds() {
-    let (stay, first) = (tagged(hold("stay", 100), "room", "7"), tagged(capture_part("first", 60), "night", "1"));
+    let stay = tagged(hold("stay", 100), "room", "7");
+    let first = tagged(capture_part("first", 60), "night", "1");
     let last =
         tagged(request("last", Operation::Post { pending: id("stay"), amount: None, memo: String::new() }), "bar", "x");
     let requests = [
@@ -157,7 +161,9 @@ fn each_capture_has_its_own_amount_metadata_and_refunds() {
 #[test]
 fn refund_of_a_hold_shows_on_the_captures_before_it() {
     let stay = hold("stay", 100);
-    let (first, second, third) = (capture_part("first", 30), capture_part("second", 20), capture_part("third", 40));
+    let first = capture_part("first", 30);
+    let second = capture_part("second", 20);
+    let third = capture_part("third", 40);
     let requests = [stay.clone(), first, second, refund("both", &stay, 35, false), third];
     for mut chain in chains(&requests) {
         let captures = ["first PartialCapture 30 (30 back, both)", "second PartialCapture 20 (5 back, both)"];
@@ -223,7 +229,7 @@ fn step_reopens_an_account_with_new_terms_and_metadata() {
     }
     let at = |height| {
         let metadata = chains[2].view().account_metadata(&account("ada"), height).unwrap();
-        Vec::from_iter(metadata.iter().map(|(key, value)| format!("{key}={value}"))).join(" ")
+        metadata.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
     };
     let expected = ["", "kyc=pending", "kyc=pending tier=gold", "kyc=pending tier=gold", "tier=gold", "kyc=passed"];
     assert_eq!([1, 2, 3, 4, 5, 6].map(at), expected);
@@ -252,7 +258,7 @@ fn hold_with_thousands_of_steps_costs_no_more_to_read() {
             let capture = tagged(capture_part(&format!("c{count}-{number}"), 2), "night", &format!("{number}"));
             [capture, adjust(&format!("a{count}-{number}"), "stay", 10)]
         };
-        let nights = Vec::from_iter((0..count).flat_map(night));
+        let nights: Vec<_> = (0..count).flat_map(night).collect();
         let refunds =
             vec![refund(&format!("r{count}"), &nights[0], 1, false), refund(&format!("s{count}"), &stay, 1, false)];
         chain.push(NOON, nights);
@@ -265,13 +271,14 @@ fn hold_with_thousands_of_steps_costs_no_more_to_read() {
     });
     assert_eq!(reads[0], reads[1]);
 
-    let (mut sizes, mut before) = (Vec::new(), None);
+    let mut sizes = Vec::new();
+    let mut before = None;
     while sizes.last() != Some(&0) {
         let (replies, _) = chain.ask(&NodeRequest::HoldSteps { hold: "stay".to_owned(), before, limit: u32::MAX });
         let rows = replies
             .into_iter()
             .flat_map(|reply| if let NodeReply::Movements { rows } = reply { rows } else { Vec::new() });
-        let places = Vec::from_iter(rows.map(|row| (row.height, row.index)));
+        let places: Vec<_> = rows.map(|row| (row.height, row.index)).collect();
         sizes.push(places.len());
         before = places.last().copied();
     }

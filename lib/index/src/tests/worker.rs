@@ -12,7 +12,8 @@ use crate::Worker;
 
 #[test]
 fn queries_are_correct_during_flushes_and_merges() {
-    let ((chain, mut random), dir) = (Random::chain(3, 30, LIMITS), scratch());
+    let (chain, mut random) = Random::chain(3, 30, LIMITS);
+    let dir = scratch();
     let indexer = open_index(dir.path(), LIMITS).unwrap();
     let index = indexer.index().clone();
     let worker = Worker::start(indexer).unwrap();
@@ -29,7 +30,8 @@ fn queries_are_correct_during_flushes_and_merges() {
     worker.push(chain.blocks[1].encode(), chain.deltas[1].clone(), None).unwrap();
     let error = index.view_through(chain.head() + 1).err().expect("the block does not follow");
     assert!(error.to_string().starts_with("block 31"), "{error}");
-    assert!(index.archived().is_err() && worker.flush().is_err());
+    assert!(index.archived().is_err());
+    assert!(worker.flush().is_err());
     drop((worker, index));
     serve(dir.path(), &chain, &mut random).unwrap();
 }

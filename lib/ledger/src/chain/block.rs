@@ -213,7 +213,9 @@ impl Block {
     /// Canonical bytes: the header, the blinding if any, then the length-prefixed entries.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = self.header.encode();
-        self.blinding.iter().for_each(|blinding| blinding.encode_into(&mut out));
+        if let Some(blinding) = &self.blinding {
+            blinding.encode_into(&mut out);
+        }
         for entry in &self.entries {
             put_prefixed32(&mut out, |out| entry.encode_into(out));
         }

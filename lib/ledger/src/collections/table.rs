@@ -102,27 +102,29 @@ mod tests {
     use crate::collections::index::KeyHasher;
 
     proptest! {
-        #[test]
-        fn matches_btree_map_for_any_seed(seed in any::<u64>(), keys in prop::collection::vec(0_u16..300, 0..400)) {
-            let mut table = Table::with_capacity(0);
-            let mut map = BTreeMap::new();
-            for (number, key) in keys.iter().enumerate() {
-                // Pairs of keys collide.
-                let hash = KeyHasher(seed).hash(&(key / 2).to_be_bytes());
-                prop_assert_eq!(table.get(hash, key), map.get(key));
-                match table.position(hash, key) {
-                    Some(position) => *table.at_mut(position) = number,
-                    None => {
-                        let position = table.push(hash, *key, number);
-                        prop_assert_eq!((position, *table.at(position)), (table.rows().len() - 1, number));
+            #[test]
+            fn matches_btree_map_for_any_seed(seed in any::<u64>(), keys in prop::collection::vec(0_u16..300, 0..400)) {
+                let mut table = Table::with_capacity(0);
+                let mut map = BTreeMap::new();
+                for (number, key) in keys.iter().enumerate() {
+                    // Pairs of keys collide.
+                    let hash = KeyHasher(seed).hash(&(key / 2).to_be_bytes());
+                    prop_assert_eq!(table.get(hash, key), map.get(key));
+                    match table.position(hash, key) {
+                        Some(position) => *table.at_mut(position) = number,
+                        None => {
+                            let position = table.push(hash, *key, number);
+                            prop_assert_eq!((position, *table.at(position)), (table.rows().len() - 1, number));
+                        }
                     }
+                    map.insert(*key, number);
                 }
-                map.insert(*key, number);
-            }
-            let mut first = Vec::new();
-            keys.iter().for_each(|key| if !first.contains(key) { first.push(*key); });
-            prop_assert_eq!(table.rows().iter().map(|row| row.0).collect::<Vec<_>>(), first);
-            prop_assert_eq!(table.rows().iter().copied().collect::<BTreeMap<_, _>>(), map);
-        }
+                let mut first = Vec::new();
+                for key in &keys {
+    if !first.contains(key) { first.push(*key); }
     }
+                prop_assert_eq!(table.rows().iter().map(|row| row.0).collect::<Vec<_>>(), first);
+                prop_assert_eq!(table.rows().iter().copied().collect::<BTreeMap<_, _>>(), map);
+            }
+        }
 }

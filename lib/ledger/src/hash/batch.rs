@@ -66,24 +66,34 @@ fn hash_long(mut messages: Vec<(usize, usize, &[&[u8]])>, hashes: &mut [Hash]) {
     for group in messages.rchunks(LANES) {
         let busy = group.iter().map(|(length, ..)| length).sum::<usize>() / group[group.len() - 1].0;
         let Some(kernel) = vector_kernel(busy) else {
-            group.iter().for_each(|(_, place, parts)| hashes[*place] = Hash::of_long(parts));
+            for (_, place, parts) in group {
+                hashes[*place] = Hash::of_long(parts);
+            }
             continue;
         };
-        let padded = Vec::from_iter(group.iter().map(|(.., parts)| padded_copy(parts)));
+        let padded: Vec<_> = group.iter().map(|(.., parts)| padded_copy(parts)).collect();
         let mut found = Vec::new();
-        kernel(&INITIAL, &Vec::from_iter(padded.iter().map(|bytes| bytes.as_chunks().0)), &mut found);
-        group.iter().zip(found).for_each(|((_, place, _), hash)| hashes[*place] = hash);
+        kernel(&INITIAL, &padded.iter().map(|bytes| bytes.as_chunks().0).collect::<Vec<_>>(), &mut found);
+        for ((_, place, _), hash) in group.iter().zip(found) {
+            hashes[*place] = hash;
+        }
     }
 }
 
 /// Appends the hashes of up to [`LANES`] messages, each continued from the state `start`.
 fn hash_group(start: &[u32; 8], group: &[Padded], hashes: &mut Vec<Hash>) {
     let mut lanes: [&Blocks; LANES] = [&[]; LANES];
-    lanes.iter_mut().zip(group).for_each(|(lane, message)| *lane = message.blocks());
+    for (lane, message) in lanes.iter_mut().zip(group) {
+        *lane = message.blocks();
+    }
     let lanes = &lanes[..group.len()];
     match vector_kernel(lanes.iter().filter(|lane| !lane.is_empty()).count()) {
         Some(kernel) => kernel(start, lanes, hashes),
-        None => lanes.chunks(INTERLEAVED).for_each(|lanes| hash_interleaved(start, lanes, hashes)),
+        None => {
+            for lanes in lanes.chunks(INTERLEAVED) {
+                hash_interleaved(start, lanes, hashes);
+            }
+        }
     }
 }
 
@@ -215,12 +225,16 @@ mod tests {
         let mut group = [Padded::EMPTY; LANES];
         for first in 0..=Padded::BYTES_MAX {
             let all: [_; LANES] = std::array::from_fn(|at| message(at, (first + 37 * at) % (Padded::BYTES_MAX + 1)));
-            group.iter_mut().zip(&all).for_each(|(padded, bytes)| padded.set(&[bytes], 0));
+            for (padded, bytes) in group.iter_mut().zip(&all) {
+                padded.set(&[bytes], 0);
+            }
             let mut fastest = Vec::new();
             let mut portable = Vec::new();
             hash_group(&INITIAL, &group, &mut fastest);
             let lanes = group.each_ref().map(Padded::blocks);
-            lanes.chunks(INTERLEAVED).for_each(|lanes| hash_interleaved(&INITIAL, lanes, &mut portable));
+            for lanes in lanes.chunks(INTERLEAVED) {
+                hash_interleaved(&INITIAL, lanes, &mut portable);
+            }
             assert_eq!(fastest, all.map(|bytes| expected(&bytes)));
             assert_eq!(portable, fastest);
         }
@@ -229,12 +243,14 @@ mod tests {
     #[test]
     fn long_messages_match_sha2_on_the_fastest_and_the_portable_path() {
         let lengths = (Padded::BYTES_MAX..Padded::BYTES_MAX + 200).chain([70_000, 3]).chain(9_000..9_040);
-        let all = Vec::from_iter(lengths.enumerate().map(|(number, length)| message(number, length)));
+        let all: Vec<_> = lengths.enumerate().map(|(number, length)| message(number, length)).collect();
         let mut fastest = Vec::new();
         let mut portable = Vec::new();
         Hash::of_each(all.iter().map(|bytes| [&bytes[..]]), &mut fastest);
-        all.iter().for_each(|bytes| hash_interleaved(&INITIAL, &[padded_copy(&[bytes]).as_chunks().0], &mut portable));
-        assert_eq!(fastest, Vec::from_iter(all.iter().map(|bytes| expected(bytes))));
+        for bytes in &all {
+            hash_interleaved(&INITIAL, &[padded_copy(&[bytes]).as_chunks().0], &mut portable);
+        }
+        assert_eq!(fastest, all.iter().map(|bytes| expected(bytes)).collect::<Vec<_>>());
         assert_eq!(portable, fastest);
     }
 

@@ -64,7 +64,9 @@ pub fn padded_copy(parts: &[&[u8]]) -> Vec<u8> {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     let end = (length + PADDING_BYTES_MIN).next_multiple_of(BLOCK_BYTES);
     let mut bytes = Vec::with_capacity(end);
-    parts.iter().for_each(|part| bytes.extend_from_slice(part));
+    for part in parts {
+        bytes.extend_from_slice(part);
+    }
     bytes.push(0x80);
     bytes.resize(end - 8, 0);
     bytes.extend_from_slice(&(8 * length as u64).to_be_bytes());

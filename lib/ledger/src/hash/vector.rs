@@ -142,7 +142,7 @@ mod tests {
             padded.set(&[&bytes], prefix.len());
             wanted.push(Hash(Sha256::digest([prefix.as_flattened(), &bytes].concat()).into()));
         }
-        let group = Vec::from_iter(group.iter().map(Padded::blocks));
+        let group: Vec<_> = group.iter().map(Padded::blocks).collect();
         for level in levels() {
             let mut hashes = vec![Hash::ZERO];
             dispatch!(level, simd => hash_group(simd, &start, &group, &mut hashes));
@@ -156,12 +156,16 @@ mod tests {
 
     #[test]
     fn every_length_in_every_lane_matches_sha2() {
-        (0..=Padded::BYTES_MAX).for_each(|first| assert_matches_sha2(&[], &lengths(first)));
+        for first in 0..=Padded::BYTES_MAX {
+            assert_matches_sha2(&[], &lengths(first));
+        }
     }
 
     #[test]
     fn partial_groups_match_sha2() {
-        (0..LANES).for_each(|count| assert_matches_sha2(&[], &lengths(count)[..count]));
+        for count in 0..LANES {
+            assert_matches_sha2(&[], &lengths(count)[..count]);
+        }
     }
 
     #[test]

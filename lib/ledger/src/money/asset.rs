@@ -277,7 +277,9 @@ impl Assets {
     /// Canonical bytes, the value under [`ASSETS_KEY`]: the concatenated assets.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        self.0.iter().for_each(|asset| asset.encode_into(&mut out));
+        for asset in &self.0 {
+            asset.encode_into(&mut out);
+        }
         out
     }
 
@@ -321,10 +323,13 @@ mod tests {
         assert_eq!((assets.get(""), assets.get("EUR")), (None, Some(eur)));
         assert_eq!(assets.add(asset("EUR", 3)), Err(Refusal::AssetExists));
         assert_eq!(assets.add(asset("CHF", 2)), Ok(()));
-        assert!(assets.has(eur) && !assets.has(asset("EUR", 3)) && !assets.has(Asset::NONE));
+        assert!(assets.has(eur));
+        assert!(!assets.has(asset("EUR", 3)));
+        assert!(!assets.has(Asset::NONE));
         let codes: Vec<String> = assets.iter().map(|asset| asset.to_string()).collect();
         assert_eq!(codes, ["CHF", "EUR"]);
         assert_eq!(Assets::decode(&assets.encode()), Ok(assets));
-        assert!(Assets::new(vec![eur, eur]).is_none() && Assets::new(vec![Asset::NONE]).is_none());
+        assert!(Assets::new(vec![eur, eur]).is_none());
+        assert!(Assets::new(vec![Asset::NONE]).is_none());
     }
 }

@@ -155,7 +155,9 @@ impl Ids {
     /// Adds a block's ids. Returns false if one of them exists, and must then not be used any more.
     pub(crate) fn insert_all(&mut self, block: &Table<RequestId, IdRecord>) -> bool {
         let mut numbers = self.rows.count..;
-        block.rows().iter().for_each(|(id, record)| self.rows.push(id.as_str().as_bytes(), record.clone()));
+        for (id, record) in block.rows() {
+            self.rows.push(id.as_str().as_bytes(), record.clone());
+        }
         block.hashes().chunks(prefetch::PER_PASS).all(|hashes| {
             self.prefetch(hashes);
             hashes.iter().zip(&mut numbers).all(|(hash, number)| {
@@ -270,6 +272,7 @@ mod tests {
         assert!(ids.rows.texts.len() > 3);
         ids.salt(5);
         assert!((0..count).all(|number| ids.get(&name(number)) == Some(&record(number as u64))));
-        assert!(!ids.insert(&name(0), record(9)) && ids.insert(&name(count), record(9)));
+        assert!(!ids.insert(&name(0), record(9)));
+        assert!(ids.insert(&name(count), record(9)));
     }
 }

@@ -42,6 +42,12 @@ pub fn postings(operation: &Operation, pending: Option<&Pending>, mut each: impl
 /// Calls `each` with every account that a request names, whatever its outcome. Accounts may repeat. For posts and
 /// voids, see [`movements`].
 pub fn accounts_named(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(&Account)) {
-    operation.managed_accounts().for_each(&mut each);
-    lines::of_operation(operation, pending.map(HoldRef::from), |line| line.accounts().into_iter().for_each(&mut each));
+    for account in operation.managed_accounts() {
+        each(account);
+    }
+    lines::of_operation(operation, pending.map(HoldRef::from), |line| {
+        for account in line.accounts() {
+            each(account);
+        }
+    });
 }

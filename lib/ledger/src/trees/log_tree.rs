@@ -42,7 +42,9 @@ impl LogTree {
     }
 
     pub(crate) fn encode_peaks(&self, out: &mut Vec<u8>) {
-        self.peaks.iter().for_each(|peak| out.extend_from_slice(&peak.0));
+        for peak in &self.peaks {
+            out.extend_from_slice(&peak.0);
+        }
     }
 
     /// Reads a tree of `size` blocks: one peak for each set bit.

@@ -117,7 +117,8 @@ impl Levels {
 /// # Panics
 /// If `old` is 0 or above `new`.
 pub fn consistency<E>(old: u64, new: u64, mut read: impl FnMut(u8, u64) -> Result<Hash, E>) -> Result<Vec<Hash>, E> {
-    assert!(0 < old && old <= new, "from {old} to {new}");
+    assert!(0 < old, "from {old} to {new}");
+    assert!(old <= new, "from {old} to {new}");
     let mut low = 0;
     let mut high = new;
     // True while the current subtree starts at leaf 0. If it then equals the old tree, the verifier knows its hash.

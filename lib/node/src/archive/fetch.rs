@@ -50,7 +50,9 @@ impl Node {
     pub(crate) fn archived(&mut self, height: u64) {
         self.chain.evict(height);
         // A batch that waits for its block may contain a duplicate of a request that was in memory until now.
-        self.tracker.decided_by_peer().into_iter().for_each(|ticket| self.look_up_request(ticket));
+        for ticket in self.tracker.decided_by_peer() {
+            self.look_up_request(ticket);
+        }
     }
 
     /// On exit, fails the queries that wait for a lookup.

@@ -74,7 +74,9 @@ mod tests {
     #[test]
     fn attestations_run_one_at_a_time_with_a_pause() {
         let mut pacer = AttestationPacer::default();
-        (1..=4).for_each(|ticket| pacer.add(ticket));
+        for ticket in 1..=4 {
+            pacer.add(ticket);
+        }
         assert_eq!(pacer.next(0, ACCOUNTS, |_| true), Some(1));
         assert_eq!(pacer.next(5_000, ACCOUNTS, |_| true), None, "the first has not ended");
         // The first is answered, and the second expires.
@@ -89,7 +91,7 @@ mod tests {
     #[test]
     fn dry_runs_are_paced_separately() {
         let mut pacer = AttestationPacer::default();
-        let admitted = Vec::from_iter((0..2_500).filter(|now_ms| pacer.admits_dry_run(*now_ms, ACCOUNTS)));
+        let admitted: Vec<_> = (0..2_500).filter(|now_ms| pacer.admits_dry_run(*now_ms, ACCOUNTS)).collect();
         assert_eq!(admitted, [0, 1_000, 2_000]);
         pacer.add(1);
         assert_eq!(pacer.next(2_500, ACCOUNTS, |_| true), Some(1));

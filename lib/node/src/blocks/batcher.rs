@@ -157,7 +157,7 @@ impl Batcher {
     pub fn abandon(&mut self, cx: &mut Context) -> Vec<Ticket> {
         self.pacer.reset();
         self.prefetch = None;
-        let mut tickets = Vec::from_iter(self.parked.drain(..).map(|(_, ticket)| ticket));
+        let mut tickets: Vec<_> = self.parked.drain(..).map(|(_, ticket)| ticket).collect();
         if let Some((job, built)) = self.mining.take() {
             cx.act(Action::CancelMine { job });
             tickets.extend(built.waiters.tickets());

@@ -174,7 +174,7 @@ mod tests {
     fn open_loop_backs_off_and_closed_loop_recovers() {
         let policy = &mut GroupCommit::default();
         assert_eq!(tries(policy, 256, 20, 10, false), [0, 1, 3, 7, 15, 31, 63, 127, 191, 255]);
-        assert_eq!(tries(policy, 70, 20, 0, true), Vec::from_iter(63..70));
+        assert_eq!(tries(policy, 70, 20, 0, true), (63..70).collect::<Vec<_>>());
         assert_eq!(tries(policy, 2, 20, 0, false), [0, 1], "one late round is forgiven");
     }
 

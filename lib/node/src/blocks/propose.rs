@@ -93,7 +93,7 @@ impl Node {
         }
         self.batcher.dequeue(places);
         let parents = self.chain.parents();
-        let positions = Vec::from_iter(remainders.keys().copied());
+        let positions: Vec<_> = remainders.keys().copied().collect();
         let time_ms = self.peers.block_time_ms(&self.cx);
         let adjustments = Adjustments { remainders: &positions, utc_offset_s: self.utc_offset_s(time_ms) };
         let mut executed = state.execute_adjusted(&fetched, &parents, requests, adjustments, time_ms);
@@ -142,7 +142,9 @@ impl Node {
         // A block extends the newest one in flight, which need not be committed.
         let previous = self.chain.uncommitted().next_back().map_or(state.tip().hash, |(header, _)| header.hash());
         let header = executed.seal_behind(previous, state, self.leadership.term(), proposer);
-        waiters.tickets().for_each(|ticket| self.tracker.mark_in_block(ticket));
+        for ticket in waiters.tickets() {
+            self.tracker.mark_in_block(ticket);
+        }
         BuiltBlock { header, executed, waiters, is_exclusive }
     }
 
@@ -203,6 +205,8 @@ impl Node {
 
     /// Routes the requests of a lost block again, in order.
     pub(crate) fn route_again(&mut self, waiters: &Waiters) {
-        waiters.tickets().for_each(|ticket| self.route(ticket));
+        for ticket in waiters.tickets() {
+            self.route(ticket);
+        }
     }
 }

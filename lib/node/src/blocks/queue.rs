@@ -86,7 +86,12 @@ impl Queue {
         tracker: &'a RequestTracker,
         config: &NodeConfig,
     ) -> Draft<'a> {
-        const { assert!(MANY_REQUESTS_MAX <= BLOCK_REQUESTS_MAX && 2 * MANY_BYTES_MAX <= BLOCK_BYTES_MAX) };
+        const {
+            {
+                assert!(MANY_REQUESTS_MAX <= BLOCK_REQUESTS_MAX);
+                assert!(2 * MANY_BYTES_MAX <= BLOCK_BYTES_MAX);
+            }
+        };
         let mut draft = Draft {
             tickets: Vec::with_capacity(self.all.len().min(config.batch_requests_max)),
             requests: Vec::with_capacity(self.writes.min(config.batch_requests_max)),

@@ -18,7 +18,9 @@ const REBROADCAST_MS_MAX: u64 = 5_000;
 impl Checkpoints {
     pub(super) fn broadcast(&mut self, cx: &mut Context) {
         self.announced_ms = cx.now_ms();
-        cx.others().into_iter().for_each(|peer| self.send_latest(peer, cx));
+        for peer in cx.others() {
+            self.send_latest(peer, cx);
+        }
     }
 
     pub(super) fn rebroadcast(&mut self, cx: &mut Context) {

@@ -67,7 +67,7 @@ impl Node {
                 ));
             }
         }
-        let clones = Vec::from_iter(self.peers.conflicting(&self.cx).filter(|id| self.is_clone(*id)));
+        let clones: Vec<_> = self.peers.conflicting(&self.cx).filter(|id| self.is_clone(*id)).collect();
         if !clones.is_empty() {
             lines.push(format!("{} is ignored: it is a clone with a history of its own", self.join_names(clones)));
         }

@@ -18,7 +18,7 @@ impl Node {
             Some(height) => format!(
                 "there are two ledgers: this node has committed other blocks than {} after block {height}, the last \
                  that they have in common",
-                join(&Vec::from_iter(fork.others.iter().map(String::as_str)))
+                join(&fork.others.iter().map(String::as_str).collect::<Vec<_>>())
             ),
             None => "there are two ledgers, according to the file `forked` in this node's data directory".to_owned(),
         };

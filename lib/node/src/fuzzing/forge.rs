@@ -170,9 +170,9 @@ fn forge_checkpoint(node: &Node, from: u8, program: &mut Program<'_>) -> Body {
         _ => {
             let mut checkpoint = Checkpoint::new(head);
             let signers = program.byte();
-            (0..MEMBERS)
-                .filter(|id| signers >> id & 1 == 1)
-                .for_each(|id| checkpoint.sign(&signer(id, &cluster_id), 0));
+            for id in (0..MEMBERS).filter(|id| signers >> id & 1 == 1) {
+                checkpoint.sign(&signer(id, &cluster_id), 0);
+            }
             Body::Head { note: checkpoint.to_string() }
         }
     }

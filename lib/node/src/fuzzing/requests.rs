@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn grammar_yields_every_request_that_the_node_serves() {
-        let bytes = Vec::from_iter((0..5_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0));
+        let bytes: Vec<_> = (0..5_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0).collect();
         let mut program = Program(&bytes);
         let mut yielded = Vec::new();
         while !program.0.is_empty() {

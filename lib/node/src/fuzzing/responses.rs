@@ -26,7 +26,8 @@ fn is_bounded(account: &str, state: &[u8], held: Balance) -> bool {
 pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) {
     assert!(last || matches!(request, NodeRequest::Watch(_)), "{request:?} got more than one reply");
     if let NodeReply::Failed(ApiError { kind, code, message }) = reply {
-        assert!(!code.is_empty() && !message.is_empty());
+        assert!(!code.is_empty());
+        assert!(!message.is_empty());
         let malformed = match request {
             NodeRequest::Write { request, by, .. }
             | NodeRequest::WriteWithBalances { request, by, .. }

@@ -135,7 +135,7 @@ mod tests {
     /// An invalid request is replaced by a credit, which would hide a step that the grammar always gets wrong.
     #[test]
     fn grammar_yields_every_step_and_option() {
-        let bytes = Vec::from_iter((0..1_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0));
+        let bytes: Vec<_> = (0..1_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0).collect();
         let mut program = Program(&bytes);
         let mut steps = BTreeSet::new();
         let mut others = BTreeSet::new();

@@ -150,7 +150,8 @@ impl World {
         if let Some((exit_code, reason)) = observed.exit {
             assert!(matches!(exit_code, 0 | 1 | 6), "exit code {exit_code}");
             assert!(self.is_tampered || exit_code == 0, "n{} stopped: {reason}", id + 1);
-            assert!(!reason.is_empty() && !reason.chars().any(char::is_control), "{reason:?}");
+            assert!(!reason.is_empty(), "{reason:?}");
+            assert!(!reason.chars().any(char::is_control), "{reason:?}");
         }
     }
 

@@ -229,7 +229,7 @@ impl Node {
         let check = "cluster.majority";
         let missing = self.peers.missing(&self.cx);
         // A member with another chain is not down, and has a finding of its own.
-        let conflicting = Vec::from_iter(self.peers.conflicting(&self.cx));
+        let conflicting: Vec<_> = self.peers.conflicting(&self.cx).collect();
         if missing.iter().all(|id| conflicting.contains(id)) {
             return None;
         }
@@ -339,7 +339,7 @@ impl Node {
     }
 
     pub(crate) fn join_names(&self, ids: impl IntoIterator<Item = NodeId>) -> String {
-        join(&Vec::from_iter(ids.into_iter().map(|id| self.cx.name(id))))
+        join(&ids.into_iter().map(|id| self.cx.name(id)).collect::<Vec<_>>())
     }
 }
 

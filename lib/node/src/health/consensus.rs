@@ -31,7 +31,7 @@ impl Node {
         reply.forked = self.peers.conflicting(&self.cx).map(|id| self.cx.name(id).to_owned()).collect();
         if with_log {
             let newest = self.engine.cached_records().rev().take(LOG_RECORDS_MAX as usize);
-            let mut log = Vec::from_iter(newest.map(|record| log_record(record, reply.status.commit_index)));
+            let mut log: Vec<_> = newest.map(|record| log_record(record, reply.status.commit_index)).collect();
             log.reverse();
             reply.log = Some(log);
         }

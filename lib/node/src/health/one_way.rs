@@ -32,7 +32,7 @@ impl Node {
         let leader = self.leadership.leader()?;
         let voters = self.peers.reachable(&self.cx).map(|(id, _)| id).filter(|id| self.cx.is_voter(*id));
         let unlinked = voters.filter(|id| self.is_unheard_by(leader, *id) || self.is_unheard_by(*id, leader));
-        let names = Vec::from_iter(unlinked.map(|id| self.cx.name(id)));
+        let names: Vec<_> = unlinked.map(|id| self.cx.name(id)).collect();
         let remedy = "check both directions of that link: run bankctl status on the machines at its ends";
         (!names.is_empty()).then(|| Finding::warning(CHECK_LINK, describe_unlinked(&names), remedy))
     }

@@ -10,7 +10,7 @@ use crate::node::Node;
 impl Node {
     pub(crate) fn survivor_report(&self) -> SurvivorReport {
         let status = self.status();
-        let live = Vec::from_iter(self.peers.live(&self.cx).map(|(id, _)| id));
+        let live: Vec<_> = self.peers.live(&self.cx).map(|(id, _)| id).collect();
         let mut peers = Vec::new();
         for (number, member) in self.cx.members().iter() {
             let id = NodeId(number);

@@ -28,9 +28,9 @@ impl Watchers {
         }
         self.tokens.insert(token, interest);
         cx.set_tracing(self.has(Interest::Messages));
-        initial
-            .into_iter()
-            .for_each(|event| cx.act(Action::Reply { token, reply: NodeReply::Event(event), last: false }));
+        for event in initial {
+            cx.act(Action::Reply { token, reply: NodeReply::Event(event), last: false });
+        }
     }
 
     pub fn forget(&mut self, token: u64, cx: &mut Context) {
@@ -82,11 +82,15 @@ impl Watchers {
 
     /// Sends an event to every watcher, whatever its interest.
     pub fn broadcast(&self, event: &WatchEvent, cx: &mut Context) {
-        self.tokens.keys().for_each(|token| send(*token, event, cx));
+        for token in self.tokens.keys() {
+            send(*token, event, cx);
+        }
     }
 
     fn publish(&self, interest: Interest, event: &WatchEvent, cx: &mut Context) {
-        self.tokens.iter().filter(|(_, wanted)| **wanted == interest).for_each(|(token, _)| send(*token, event, cx));
+        for (token, _) in self.tokens.iter().filter(|(_, wanted)| **wanted == interest) {
+            send(*token, event, cx);
+        }
     }
 }
 

@@ -29,7 +29,9 @@ impl Node {
             }
             Err((code, message)) => return self.refuse_transfer(ticket, code, message),
         }
-        self.transfer.iter_mut().for_each(|transfer| transfer.tickets.push(ticket));
+        if let Some(transfer) = &mut self.transfer {
+            transfer.tickets.push(ticket);
+        }
     }
 
     /// Returns the target if it can take over now, and otherwise an error code and message. Writes pause during a
@@ -76,7 +78,9 @@ impl Node {
 
     /// Records that consensus has told the target to campaign.
     pub(crate) fn transfer_sent(&mut self) {
-        self.transfer.iter_mut().for_each(|transfer| transfer.was_sent = true);
+        if let Some(transfer) = &mut self.transfer {
+            transfer.was_sent = true;
+        }
     }
 
     /// Resumes leading after the target has failed to take over in time.
@@ -90,7 +94,9 @@ impl Node {
             }
         };
         self.cx.info(message.clone());
-        tickets.into_iter().for_each(|ticket| self.refuse_transfer(ticket, code, message.clone()));
+        for ticket in tickets {
+            self.refuse_transfer(ticket, code, message.clone());
+        }
     }
 
     fn refuse_transfer(&mut self, ticket: Ticket, code: &str, message: String) {

@@ -93,7 +93,7 @@ impl Node {
             health.incarnation = self.peers.incarnation(id);
             report.members.push(health);
         }
-        let working = Vec::from_iter(report.voters().filter(|it| it.is_working()).map(|it| NodeId(it.number)));
+        let working: Vec<_> = report.voters().filter(|it| it.is_working()).map(|it| NodeId(it.number)).collect();
         report.is_stalled = working.len() < report.quorum() || self.health.reports_stalled_commit();
         let relays = self.relays_shared_by(&working);
         report.relays_listed = count(self.peers.relays().len());
@@ -181,7 +181,7 @@ impl Node {
     /// Reports the other voters that the leader reaches, but that do not store its records.
     pub(crate) fn voters_behind(&self, report: Option<&LeaderReport>) -> Option<Finding> {
         let is_behind = |voter: &&MemberHealth| voter.condition == Condition::Behind && voter.number != self.cx.id().0;
-        let behind = Vec::from_iter(report?.voters().filter(is_behind).map(|voter| NodeId(voter.number)));
+        let behind: Vec<_> = report?.voters().filter(is_behind).map(|voter| NodeId(voter.number)).collect();
         let takeover = self.takeover_advice(*behind.first()?, report).unwrap_or_default();
         let message = format!("the leader is waiting for {} to store its records", self.join_names(behind));
         let remedy =

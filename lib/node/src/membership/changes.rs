@@ -139,9 +139,9 @@ impl Node {
         let after = signed.as_ref().unwrap_or(before).with(change).ok().filter(|after| after.unsigned().is_some())?;
         let absent = |members: &Members, counts: &dyn Fn(NodeId) -> bool| {
             let absent = members.voters().filter(|(number, _)| !counts(NodeId(*number)));
-            Vec::from_iter(
-                absent.map(|(number, member)| format!("{} {}", member.name, self.shortcoming(NodeId(number)))),
-            )
+            absent
+                .map(|(number, member)| format!("{} {}", member.name, self.shortcoming(NodeId(number))))
+                .collect::<Vec<_>>()
         };
         let refused = |what: &str, causes: Vec<String>| {
             let message = format!("{what}, but {}", causes.join(", and "));
@@ -171,7 +171,7 @@ impl Node {
         }
         let report = self.judge_members();
         let ready = after.voters().map(|(number, _)| number).filter(|number| is_ready(NodeId(*number)));
-        let ready = Vec::from_iter(ready.filter_map(|number| report.member(number)));
+        let ready: Vec<_> = ready.filter_map(|number| report.member(number)).collect();
         2 * largest_connected_group(&ready) > after.voters().count()
     }
 

@@ -7,7 +7,7 @@ use raftbank_ledger::{MemberNumber, Members};
 ///
 /// `later_voters` are the voters in any log records that follow `members`, such as those that a copy has not indexed.
 pub fn has_voted(members: &Members, later_voters: &[MemberNumber], number: MemberNumber) -> bool {
-    let mut voters = Vec::from_iter(members.voters());
+    let mut voters: Vec<_> = members.voters().collect();
     // A removed voter may still be needed by a node that has not learnt of the removal.
     for height in members.changes() {
         voters.extend(members.voters_before(height));
@@ -42,7 +42,8 @@ mod tests {
 
         members.change(&MemberChange::Signed { note: String::new() }, 3).unwrap();
         members.change(&add, 4).unwrap();
-        assert!(members.get(2).is_none() && has_voted(&members, &[], 2));
+        assert!(members.get(2).is_none());
+        assert!(has_voted(&members, &[], 2));
         assert!(!has_voted(&members, &[], 3), "the same name under a new number");
     }
 }

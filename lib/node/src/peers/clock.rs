@@ -44,7 +44,7 @@ impl Peers {
     pub fn expected_block_time_ms(&self, leader: Option<NodeId>, cx: &Context) -> u64 {
         let others = self.reachable(cx).filter_map(|(id, peer)| Some((id, peer.clock_ms(cx)?)));
         // This node may be a learner, whose clock has no say.
-        let mut clocks = Vec::from_iter(others.chain([(cx.id(), cx.wall_ms())]).filter(|(id, _)| cx.is_voter(*id)));
+        let mut clocks: Vec<_> = others.chain([(cx.id(), cx.wall_ms())]).filter(|(id, _)| cx.is_voter(*id)).collect();
         clocks.sort_unstable_by_key(|(_, clock_ms)| *clock_ms);
         let quorum_ms = clocks.iter().rev().nth(cx.voters() / 2).map(|(_, clock_ms)| *clock_ms);
         let leader_ms = clocks.iter().find(|(id, _)| Some(*id) == leader).map(|(_, clock_ms)| *clock_ms);

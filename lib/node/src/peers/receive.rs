@@ -138,7 +138,8 @@ impl Node {
 
     /// Returns whether consensus may see the message, and records why not.
     fn screen(&mut self, from: NodeId, message: &Message) -> bool {
-        let (term, Some(commit)) = (message.term(), message.committed()) else { return true };
+        let term = message.term();
+        let Some(commit) = message.committed() else { return true };
         let is_accepted = self.divergence.accepts(from, term, commit);
         if !is_accepted {
             return false;

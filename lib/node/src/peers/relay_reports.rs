@@ -25,7 +25,9 @@ impl RelayReports {
     /// Replaces this node's report, and sends it at once to the peers that got the previous one.
     pub fn publish(&mut self, report: RelayReport, cx: &mut Context) {
         self.own = Some(report);
-        std::mem::take(&mut self.sent_ms).into_keys().for_each(|peer| self.repeat(peer, cx));
+        for peer in std::mem::take(&mut self.sent_ms).into_keys() {
+            self.repeat(peer, cx);
+        }
     }
 
     /// Sends the report unless the peer got it recently. Repetition replaces acknowledgements.

@@ -312,7 +312,9 @@ impl Peers {
         let count = |relays: &[RelayConnection]| relays.iter().filter(|relay| relay.connected).count();
         let before = count(&std::mem::replace(&mut self.relays, relays));
         if !self.is_linked() {
-            self.all.values_mut().for_each(Peer::disconnected);
+            for peer in self.all.values_mut() {
+                peer.disconnected();
+            }
         }
         count(&self.relays) > before
     }

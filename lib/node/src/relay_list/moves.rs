@@ -59,7 +59,7 @@ impl<'a> View<'a> {
         if lagging.is_empty() || kept.is_empty() {
             return None;
         }
-        let names = Vec::from_iter(lagging.iter().map(|member| member.name)).join(", ");
+        let names = lagging.iter().map(|member| member.name).collect::<Vec<_>>().join(", ");
         let message =
             format!("{names} may still depend on {}: no listed relay is known to serve every member", kept.join(", "));
         let remedy = format!("leave all relays running, and run bankctl doctor on {names}");

@@ -42,11 +42,13 @@ fn configured(address: &str, origin: Origin) -> Configured {
 /// Runs `check` on n1's view of three voters that have stored its list, and each reach these relays.
 fn with_reach<T>(known: &Known, configured: &[Configured], reach: [&[&str]; 3], check: impl Fn(View<'_>) -> T) -> T {
     let reports = reach.map(|addresses| {
-        let routes = Vec::from_iter(addresses.iter().map(|address| (*address, true)));
+        let routes: Vec<_> = addresses.iter().map(|address| (*address, true)).collect();
         RelayReport { list: known.list.clone(), ..report(&routes) }
     });
     let mut members = voters(3, None);
-    members.iter_mut().zip(&reports).for_each(|(member, report)| member.report = Some(report));
+    for (member, report) in members.iter_mut().zip(&reports) {
+        member.report = Some(report);
+    }
     let link = |address: &str| {
         let there = (2..=3).filter(|number| reach[usize::from(*number) - 1].contains(&address));
         if reach[0].contains(&address) {
@@ -55,7 +57,7 @@ fn with_reach<T>(known: &Known, configured: &[Configured], reach: [&[&str]; 3], 
             link(address, 0)
         }
     };
-    let links = Vec::from_iter(known.dialled(configured).into_iter().map(link));
+    let links: Vec<_> = known.dialled(configured).into_iter().map(link).collect();
     check(View { configured, ..view(known, &members, &links) })
 }
 
@@ -191,7 +193,9 @@ fn list_of_a_quorum_outranks_edits_without_one() {
     let by_0_5_0 = 1_800_000_000_000;
     for start in [0, by_0_5_0, confirmed(1), confirmed(by_0_5_0)] {
         let majority = confirmed(start + 1);
-        assert!(majority > start + 1_000 && majority > 2 * by_0_5_0 && confirmed(majority) == majority);
+        assert!(majority > start + 1_000);
+        assert!(majority > 2 * by_0_5_0);
+        assert!(confirmed(majority) == majority);
         assert!(confirmed(start + 2) > majority + 1_000, "a later edit by a node that missed the confirmation");
     }
     assert_eq!(confirmed(u64::MAX), u64::MAX);

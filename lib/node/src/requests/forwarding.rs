@@ -105,7 +105,9 @@ impl RequestTracker {
         let mut duplicates = duplicate_flags(reply);
         // A later attempt is a duplicate of the one that an earlier response has reported as new.
         let earlier = self.decided_by_peer.remove(&ticket).unwrap_or_default();
-        duplicates.iter_mut().zip(earlier).for_each(|(flag, earlier)| *flag &= earlier);
+        for (flag, earlier) in duplicates.iter_mut().zip(earlier) {
+            *flag &= earlier;
+        }
         if let Some(duplicates) = self.confirm(ticket, duplicates, state, cx) {
             self.decided_by_peer.insert(ticket, duplicates);
         }
@@ -113,7 +115,7 @@ impl RequestTracker {
 
     /// Responds to the account reads whose height `state` has reached.
     pub fn serve_accounts(&mut self, state: &State, cx: &mut Context) {
-        for ticket in Vec::from_iter(self.awaiting_height.keys().copied()) {
+        for ticket in self.awaiting_height.keys().copied().collect::<Vec<_>>() {
             self.serve_account(ticket, state, cx);
         }
     }

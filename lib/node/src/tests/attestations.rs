@@ -18,7 +18,9 @@ fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply
 
 fn batch(requests: impl Iterator<Item = Request>) -> NodeRequest {
     let mut many = Many::default();
-    requests.for_each(|request| assert!(many.push(&request.encode())));
+    for request in requests {
+        assert!(many.push(&request.encode()));
+    }
     NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 3_000 }
 }
 
@@ -39,7 +41,7 @@ fn at_level_3() -> (Cluster, usize) {
 fn attestations_get_separate_blocks_and_do_not_delay_payments() {
     let (mut cluster, leader) = at_level_3();
     cluster.stall_syncs(0..3);
-    let attestations = Vec::from_iter((0..10).map(|number| cluster.write(leader, &format!("a{number}"), attest())));
+    let attestations: Vec<_> = (0..10).map(|number| cluster.write(leader, &format!("a{number}"), attest())).collect();
     let payment = cluster.write(leader, "pay", credit("alice", 1));
     cluster.resume_syncs(0..3);
     cluster.run_ms(1_000);
@@ -47,7 +49,7 @@ fn attestations_get_separate_blocks_and_do_not_delay_payments() {
         NodeReply::Written(Written { outcome: WriteOutcome::Committed, height, .. }) => *height,
         other => panic!("{other:?}"),
     };
-    let heights = Vec::from_iter(attestations.iter().map(height));
+    let heights: Vec<_> = attestations.iter().map(height).collect();
     assert!(heights.is_sorted_by(|one, next| one < next), "{heights:?}");
     assert!(height(&payment) <= heights[1]);
     cluster.assert_same_tips();

@@ -73,7 +73,8 @@ fn any_node_returns_the_balances_of_the_affected_accounts() {
         let refused = cluster.send(at, write(&name("refused"), transfer("alice", &bob, 10_000)));
         cluster.run_ms(1_000);
         let NodeReply::WrittenWithBalances { written, balances } = &cluster.replies[at][&refused] else { panic!() };
-        assert!(matches!(written.outcome, WriteOutcome::Refused { .. }) && balances.is_empty());
+        assert!(matches!(written.outcome, WriteOutcome::Refused { .. }));
+        assert!(balances.is_empty());
     }
 }
 

@@ -56,7 +56,9 @@ fn queued_requests_share_a_block_and_are_deduplicated() {
     // The first is proposed alone; the others wait for it and are decided together.
     let tokens: Vec<u64> =
         ["w0", "w1", "w2", "w1"].iter().map(|id| cluster.write(leader, id, credit("alice", 1))).collect();
-    (0..10).for_each(|_| cluster.sync());
+    for _ in 0..10 {
+        cluster.sync();
+    }
     let replies: Vec<(u64, bool)> = tokens
         .iter()
         .map(|token| match &cluster.replies[leader][token] {

@@ -85,7 +85,9 @@ fn batch_is_never_split_and_may_exceed_the_block_size() {
     let all: Vec<(&str, Operation)> = ids.iter().map(|id| (id.as_str(), put(id))).collect();
     let first = cluster.write(leader, "first", open("first"));
     let tokens = [&all[..60], &all[60..100], &all[100..101], &all[101..]].map(|part| cluster.send(leader, pack(part)));
-    (0..20).for_each(|_| cluster.sync());
+    for _ in 0..20 {
+        cluster.sync();
+    }
     assert!(cluster.replies[leader].contains_key(&first));
     let heights = tokens.map(|token| match &cluster.replies[leader][&token] {
         NodeReply::WrittenMany { results } => match results[..] {
@@ -104,7 +106,8 @@ fn malformed_request_fails_its_whole_batch() {
     let leader = cluster.leader();
     for node in [leader, (leader + 1) % 3] {
         let mut many = Many::default();
-        assert!(many.push(&request("good", open("alice")).encode()) && many.push(b"\x02nonsense"));
+        assert!(many.push(&request("good", open("alice")).encode()));
+        assert!(many.push(b"\x02nonsense"));
         let packed = many.into_bytes();
         // A user who may send a batch must not be able to change the members with it.
         let refound = MemberChange::Refound { number: 1, identity: Hash([1; 32]) };

@@ -127,7 +127,9 @@ fn leader_that_sends_invalid_records_is_replaced() {
     let mut garbled = 0;
     for _ in 0..300 {
         cluster.mono_ms += 10;
-        (0..3).for_each(|id| cluster.event(id, Event::Tick));
+        for id in 0..3 {
+            cluster.event(id, Event::Tick);
+        }
         while let Some((from, to, payload)) = cluster.wire.pop_front() {
             let body = decode(&payload).body;
             match body {

@@ -188,7 +188,9 @@ fn checkpoint_without_a_valid_quorum_is_not_adopted() {
     let genesis = genesis(3, 1);
     let announce = |cluster: &mut Cluster, cluster_id: Hash, size: u64, root: Hash, signers: &[SignerKey]| {
         let mut checkpoint = Checkpoint::new(Head { cluster_id, size, root });
-        signers.iter().for_each(|key| checkpoint.sign(key, 0));
+        for key in signers {
+            checkpoint.sign(key, 0);
+        }
         cluster.mono_ms += 200; // outlast the penalty for an invalid checkpoint
         cluster.event(victim, Event::Tick);
         cluster.inject(liar, victim, Body::Head { note: checkpoint.to_string() });

@@ -12,7 +12,9 @@ const WAIT_MS: u64 = 4_000;
 /// Returns a cluster with `down` members isolated, and its leader.
 fn setup(members: usize, down: usize) -> (Cluster, usize) {
     let (mut cluster, leader) = Cluster::with_leader(members);
-    (leader + 1..=leader + down).for_each(|id| cluster.isolate(id % members));
+    for id in leader + 1..=leader + down {
+        cluster.isolate(id % members);
+    }
     cluster.run_ms(3_000);
     (cluster, leader)
 }
@@ -73,7 +75,9 @@ fn clock_that_is_wrong_from_the_start_moves_no_timestamp() {
         for wrong in 0..members - down {
             let mut cluster = Cluster::new(members);
             cluster.skew_ms[wrong] = YEARS_MS;
-            (members - down..members).for_each(|id| cluster.isolate(id));
+            for id in members - down..members {
+                cluster.isolate(id);
+            }
             let leader = cluster.leader();
             assert!(is_committed(&cluster.execute(leader, "open", open("alice"))));
             let time_ms = cluster.node(leader).state().tip().time_ms;
@@ -117,10 +121,14 @@ fn block_far_ahead_of_all_clocks_is_rejected_and_its_leader_replaced() {
         cluster.skew_ms.fill(YEARS_MS);
         cluster.run_ms(1_000);
         // The followers' clocks are corrected, and only the leader does not learn of it.
-        others.iter().for_each(|id| cluster.skew_ms[*id] = 0);
+        for id in &others {
+            cluster.skew_ms[*id] = 0;
+        }
         cluster.blocked.extend(others.iter().map(|id| (*id, old)));
         for id in &others {
-            others.iter().for_each(|other| cluster.event(*id, Event::Link(LinkChange::Up(NodeId::at(*other)))));
+            for other in &others {
+                cluster.event(*id, Event::Link(LinkChange::Up(NodeId::at(*other))));
+            }
         }
         cluster.deliver();
         cluster.blocked.clear();
@@ -171,9 +179,9 @@ fn lone_follower_that_rejects_a_timestamp_delays_commits_only_briefly() {
 fn ledger_time_freezes_without_a_quorum_of_clocks() {
     let (mut cluster, leader) = setup(3, 0);
     let before_ms = write(&mut cluster, leader, "before");
-    (0..3).filter(|id| *id != leader).for_each(|id| {
+    for id in (0..3).filter(|id| *id != leader) {
         cluster.event(leader, Event::Link(LinkChange::Down(NodeId::at(id))));
-    });
+    }
     let token = cluster.write(leader, "x", credit("alice", 1));
     assert!(is_committed(&cluster.replies[leader][&token]));
     assert_eq!(cluster.node(leader).state().tip().time_ms, before_ms);

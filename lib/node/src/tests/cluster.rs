@@ -103,7 +103,9 @@ impl Cluster {
             cluster
                 .add_node(NodeConfig { checkpoint_ms, ..config(id as u8, &cluster.genesis.hash(), id as u64 + 100) });
         }
-        (0..members).for_each(|id| cluster.connect(id));
+        for id in 0..members {
+            cluster.connect(id);
+        }
         cluster
     }
 
@@ -269,7 +271,9 @@ impl Cluster {
     pub fn complete_lookups(&mut self, id: usize) -> usize {
         let results = self.slow_lookups.insert(id, Vec::new()).unwrap();
         let count = results.len();
-        results.into_iter().for_each(|result| self.event(id, result));
+        for result in results {
+            self.event(id, result);
+        }
         self.deliver();
         count
     }

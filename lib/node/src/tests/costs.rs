@@ -22,7 +22,7 @@ fn block_is_bounded_by_the_steps_of_its_requests() {
     }
     cluster.resume_syncs(0..3);
     cluster.run_ms(100);
-    assert_eq!(Vec::from_iter(cluster.written[leader].iter().map(|block| block.entries.len())), [1, 16, 3]);
+    assert_eq!(cluster.written[leader].iter().map(|block| block.entries.len()).collect::<Vec<_>>(), [1, 16, 3]);
 }
 
 #[test]
@@ -31,10 +31,14 @@ fn heartbeats_overtake_a_backlog_of_requests_which_keeps_its_order() {
     let mut now = cluster.now(leader);
     let host = &mut cluster.hosts[leader];
     let run = |token| Event::Request { token, request: Routed::from(dry_run(&request("try", credit("alice", 1)))) };
-    (0..8).for_each(|token| host.driver.push(run(token)));
+    for token in 0..8 {
+        host.driver.push(run(token));
+    }
     for step in 0..4 {
         host.driver.push(run(8 + step));
-        (0..host.node.cx.config().timers.heartbeat_ticks).for_each(|_| host.driver.tick(now));
+        for _ in 0..host.node.cx.config().timers.heartbeat_ticks {
+            host.driver.tick(now);
+        }
         // Each event takes a whole slice.
         host.driver.step(&mut host.node, || {
             now = Now { mono_ms: now.mono_ms + CLIENT_SLICE_MS, ..now };
@@ -43,7 +47,8 @@ fn heartbeats_overtake_a_backlog_of_requests_which_keeps_its_order() {
         host.driver.perform(&mut host.outbox);
         let effects = std::mem::take(&mut host.outbox.effects);
         let token = |effect: &Effect| if let Effect::Reply { token, .. } = effect { Some(*token) } else { None };
-        assert_eq!(Vec::from_iter(effects.iter().filter_map(token)), [2 * step, 2 * step + 1]);
-        assert!(effects.iter().any(|effect| matches!(effect, Effect::Message(..))) && !host.driver.is_idle());
+        assert_eq!(effects.iter().filter_map(token).collect::<Vec<_>>(), [2 * step, 2 * step + 1]);
+        assert!(effects.iter().any(|effect| matches!(effect, Effect::Message(..))));
+        assert!(!host.driver.is_idle());
     }
 }

@@ -14,14 +14,16 @@ fn members_know_each_others_versions_and_clocks() {
     cluster.leader();
     cluster.run_ms(1_000);
     let found = cluster.diagnosis(0);
-    assert!(found.members[0].own && found.members.iter().all(|member| member.reachable), "{found:?}");
+    assert!(found.members[0].own, "{found:?}");
+    assert!(found.members.iter().all(|member| member.reachable), "{found:?}");
     assert!(found.members.iter().all(|member| member.software.as_deref() == Some("test/0.2.0")), "{found:?}");
     assert_eq!(found.members[2].clock_offset_ms, Some(700));
     assert_eq!(found.members[1].incarnation, Some(101));
     cluster.isolate(2);
     cluster.run_ms(5_000);
     let found = cluster.diagnosis(0);
-    assert!(!found.members[2].reachable && found.members[2].heard_ms > Some(4_000), "{found:?}");
+    assert!(!found.members[2].reachable, "{found:?}");
+    assert!(found.members[2].heard_ms > Some(4_000), "{found:?}");
 }
 
 #[test]
@@ -61,7 +63,8 @@ fn peer_version_is_truncated_and_sanitized() {
     cluster.leader();
     cluster.inject(1, 0, Body::Beacon { height: 0, software: "\x1b]0;é".repeat(100_000), members: 1 });
     let software = cluster.diagnosis(0).members[1].software.clone().unwrap();
-    assert!(software.len() <= SOFTWARE_BYTES_MAX && software.starts_with("?]0;?"), "{software}");
+    assert!(software.len() <= SOFTWARE_BYTES_MAX, "{software}");
+    assert!(software.starts_with("?]0;?"), "{software}");
 }
 
 #[test]

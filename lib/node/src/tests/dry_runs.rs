@@ -52,7 +52,9 @@ pub(super) fn at_level_2() -> (Cluster, usize) {
 fn dry_run_predicts_the_write_and_leaves_its_id_free() {
     for evicts in [false, true] {
         let (mut cluster, at) = at_level_2();
-        (0..3).filter(|_| evicts).for_each(|node| cluster.evict(node));
+        for node in (0..3).filter(|_| evicts) {
+            cluster.evict(node);
+        }
         let hold = RequestId::parse("order").unwrap();
         let capture = transaction("capture", vec![Step::Post { hold, amount: None, memo: String::new() }]);
         let height = cluster.node(at).state().tip().height;
@@ -66,7 +68,9 @@ fn dry_run_predicts_the_write_and_leaves_its_id_free() {
         assert_eq!((cluster.node(at).state().tip().height, cluster.balance_at(at, "bob")), (height, Some(0)));
         assert_eq!(response(&mut cluster, at, write(&capture)), NodeReply::WrittenWithBalances { written, balances });
 
-        (0..3).filter(|_| evicts).for_each(|node| cluster.evict(node));
+        for node in (0..3).filter(|_| evicts) {
+            cluster.evict(node);
+        }
         let again = response(&mut cluster, at, dry_run(&capture));
         assert!(matches!(again, NodeReply::DryRun { written: Written { duplicate: true, .. }, .. }), "{again:?}");
         for id in ["capture", "order"] {
@@ -82,10 +86,8 @@ fn dry_run_is_refused_like_the_write() {
     let (mut cluster, at) = at_level_2();
     let too_much = dry_run(&request("t", transfer("alice", "bob", 71)));
     let NodeReply::DryRun { written, balances, .. } = response(&mut cluster, at, too_much) else { panic!() };
-    assert!(
-        matches!(written.outcome, WriteOutcome::Refused { code, .. } if code == "insufficient_funds")
-            && balances.is_empty()
-    );
+    assert!(matches!(written.outcome, WriteOutcome::Refused { code, .. } if code == "insufficient_funds"));
+    assert!(balances.is_empty());
     let ahead = NodeRequest::DryRun { request: request("t", open("x")).encode(), by: String::new(), height_min: 99 };
     assert_eq!(error(response(&mut cluster, at, ahead)), "lagging");
     let void = transaction("v", vec![Step::Void { hold: RequestId::parse("order").unwrap() }]);

@@ -80,7 +80,9 @@ fn follower_that_cannot_reach_the_leader_reports_the_outcome_at_its_deadline() {
     // Replication resumes, but every forwarded attempt is lost.
     for _ in 0..2_100 / TICK_MS {
         cluster.mono_ms += TICK_MS;
-        (0..3).for_each(|node| cluster.event(node, Event::Tick));
+        for node in 0..3 {
+            cluster.event(node, Event::Tick);
+        }
         while let Some((from, to, payload)) = cluster.wire.pop_front() {
             if !matches!(decode(&payload).body, Body::Forward { .. }) {
                 cluster.event(to, Event::Frame { from: NodeId::at(from), payload });

@@ -14,7 +14,9 @@ fn id(id: &str) -> RequestId {
 }
 
 fn evict_all(cluster: &mut Cluster) {
-    (0..cluster.hosts.len()).for_each(|at| cluster.evict(at));
+    for at in 0..cluster.hosts.len() {
+        cluster.evict(at);
+    }
 }
 
 /// Returns a cluster of three that has evicted `pay`, a credit of 100 to `alice` in block 2, with its leader and a
@@ -131,7 +133,8 @@ fn evicted_holds_and_refunds_still_count() {
     assert!(is_committed(&cluster.execute(leader, "more", credit("alice", 1_000))));
     for at in [leader, follower] {
         let state = cluster.node(at).state();
-        assert!(state.pendings().get(&id("hold")).is_none() && state.returned(&id("pay")).is_none());
+        assert!(state.pendings().get(&id("hold")).is_none());
+        assert!(state.returned(&id("pay")).is_none());
         assert_eq!(code(&cluster.execute(at, &format!("post-{at}"), post())), "already_posted");
         assert_ne!(code(&cluster.execute(at, &format!("refund-{at}"), refund(41))), "committed");
         assert_eq!(balances(&mut cluster, at, "post", post()), [("alice".to_owned(), 1_010), ("bob".to_owned(), 30)]);
@@ -174,7 +177,9 @@ fn duplicate_has_the_balances_of_a_hold_that_is_evicted_during_its_lookup() {
         cluster.write(leader, "void", Operation::Void { pending: id("hold") });
         cluster.run_ms(100);
         evict_all(&mut cluster);
-        late.into_iter().for_each(|result| cluster.event(at, result));
+        for result in late {
+            cluster.event(at, result);
+        }
         cluster.run_ms(100);
 
         let NodeReply::WrittenWithBalances { balances, .. } = &cluster.replies[at][&token] else { panic!() };
@@ -234,7 +239,9 @@ fn leader_deposed_during_a_lookup_forwards_the_request() {
     cluster.blocked.clear();
     cluster.run_ms(3_000);
     assert_eq!(cluster.replies[old][&token], NodeReply::Written(committed(3, false)));
-    late.into_iter().for_each(|result| cluster.event(old, result));
+    for result in late {
+        cluster.event(old, result);
+    }
     cluster.run_ms(100);
     assert_eq!((height(&cluster, old), cluster.balance_at(old, "alice")), (3, Some(101)));
 }
@@ -290,7 +297,8 @@ fn eviction_between_lookup_and_execution_causes_a_second_lookup() {
     let found = cluster.send(leader, find("recent"));
     cluster.evict(leader);
     assert_eq!(cluster.complete_lookups(leader), 2);
-    assert!(!cluster.replies[leader].contains_key(&batch) && !cluster.replies[leader].contains_key(&found));
+    assert!(!cluster.replies[leader].contains_key(&batch));
+    assert!(!cluster.replies[leader].contains_key(&found));
     assert_eq!(cluster.complete_lookups(leader), 2);
     let results = vec![Ok(committed(4, false)), Ok(committed(3, true))];
     assert_eq!(cluster.replies[leader][&batch], NodeReply::WrittenMany { results });

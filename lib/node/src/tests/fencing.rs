@@ -30,7 +30,9 @@ fn refuse(cluster: &mut Cluster, id: usize, process: u64) {
 fn run_without_promises(cluster: &mut Cluster) {
     for _ in 0..100 {
         cluster.mono_ms += 10;
-        (0..3).for_each(|id| cluster.event(id, Event::Tick));
+        for id in 0..3 {
+            cluster.event(id, Event::Tick);
+        }
         while let Some((from, to, payload)) = cluster.wire.pop_front() {
             if !matches!(decode(&payload).body, Body::Promises { .. }) {
                 cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
@@ -60,9 +62,8 @@ fn old_copy_of_a_leader_or_follower_stays_out_and_the_original_returns() {
             assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })), "{reply:?}");
         }
         let [only] = &cluster.node(id).findings()[..] else { panic!("one finding") };
-        assert!(
-            only.message.contains("runs from an old copy") && only.remedy.as_ref().unwrap().contains("cluster add")
-        );
+        assert!(only.message.contains("runs from an old copy"));
+        assert!(only.remedy.as_ref().unwrap().contains("cluster add"));
 
         boot(&mut cluster, id, original);
         assert!(is_committed(&cluster.execute(id, "back", credit("alice", 1))));
@@ -128,7 +129,8 @@ fn node_in_service_only_reports_its_accusers() {
         cluster.run_ms(500);
     }
     let message = finding(&cluster, leader, "cluster.copy").unwrap().message;
-    assert!(message.contains("a copy of the cluster") && message.contains("10.0.0.13"), "{message}");
+    assert!(message.contains("a copy of the cluster"), "{message}");
+    assert!(message.contains("10.0.0.13"), "{message}");
     assert!(!cluster.node(leader).is_incumbent());
     assert!(is_committed(&cluster.execute(leader, "a", credit("alice", 1))));
 }
@@ -197,13 +199,10 @@ fn fenced_members_that_leave_no_quorum_are_told_the_survivor() {
     }
     cluster.run_ms(2_000);
     let survivors = finding(&cluster, 2, "cluster.copy").unwrap().remedy.unwrap();
-    assert!(
-        survivors.contains("new cluster from n3 (runbook.md, Quorum loss)") && !survivors.contains("cluster add"),
-        "{survivors}"
-    );
+    assert!(survivors.contains("new cluster from n3 (runbook.md, Quorum loss)"), "{survivors}");
+    assert!(!survivors.contains("cluster add"), "{survivors}");
     let remedy = finding(&cluster, 0, "node.copy").unwrap().remedy.unwrap();
-    assert!(
-        remedy.contains("not reverted (n3,") && remedy.contains("Quorum loss") && !remedy.contains("`fenced`"),
-        "{remedy}"
-    );
+    assert!(remedy.contains("not reverted (n3,"), "{remedy}");
+    assert!(remedy.contains("Quorum loss"), "{remedy}");
+    assert!(!remedy.contains("`fenced`"), "{remedy}");
 }

@@ -135,7 +135,8 @@ fn forked_node_confirms_no_retry_once_it_is_isolated() {
     // A peer that is heard again, but has not shown its chain yet, is no quorum.
     cluster.event(2, Event::Link(LinkChange::Down(NodeId::at(0))));
     cluster.inject(0, 2, Body::Survey { asked_ms: 0 });
-    assert!(cluster.node(2).is_reachable(NodeId::at(0)) && cluster.node(2).refusal().is_some());
+    assert!(cluster.node(2).is_reachable(NodeId::at(0)));
+    assert!(cluster.node(2).refusal().is_some());
 }
 
 #[test]
@@ -267,7 +268,8 @@ fn survivor_names_a_forked_peer_and_claims_no_height_for_it_once_it_is_gone() {
     restart(&mut cluster, 2);
     cluster.run_ms(5_000);
     let peer = survivor::report(&mut cluster, 2).peers.remove(0);
-    assert!(peer.is_forked && peer.end.is_some(), "{peer:?}");
+    assert!(peer.is_forked, "{peer:?}");
+    assert!(peer.end.is_some(), "{peer:?}");
 
     cluster.isolate(0);
     cluster.event(2, Event::Link(LinkChange::Down(NodeId::at(0))));

@@ -3,7 +3,9 @@
 use super::*;
 
 fn release(cluster: &mut Cluster) {
-    (0..4).for_each(|_| cluster.sync());
+    for _ in 0..4 {
+        cluster.sync();
+    }
 }
 
 #[test]

@@ -53,9 +53,8 @@ fn member_with_a_new_data_directory_reports_its_refusal_once() {
     let expected =
         format!("{} refuse this node: it restarted with a different data directory (for 5", others.join(" and "));
     assert!(reported.message.starts_with(&expected), "{reported:?}");
-    assert!(
-        reported.level == Level::Problem && reported.remedy.is_some_and(|remedy| remedy.contains("bankctl member add"))
-    );
+    assert!(reported.level == Level::Problem);
+    assert!(reported.remedy.is_some_and(|remedy| remedy.contains("bankctl member add")));
     assert_eq!(logged(&cluster, lost, "cluster.refused"), 1, "{:?}", cluster.warnings[lost]);
     // The nodes that refuse it name it.
     assert!(finding(&mut cluster, leader, "cluster.refuses").message.contains(&format!("refuses n{}", lost + 1)));
@@ -72,7 +71,9 @@ fn mutual_refusals_are_rate_limited() {
     let mut reported = 0;
     for _ in 0..6_000 {
         cluster.mono_ms += 10;
-        (0..3).for_each(|id| cluster.event(id, Event::Tick));
+        for id in 0..3 {
+            cluster.event(id, Event::Tick);
+        }
         while let Some((from, to, payload)) = cluster.wire.pop_front() {
             reported += usize::from(matches!(Envelope::decode(&payload).unwrap().body, Body::Refused { .. }));
             cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
@@ -156,7 +157,8 @@ fn stalled_follower_reports_how_far_it_is_behind() {
     );
     let reported = finding(&mut cluster, follower, "cluster.behind");
     let expected = format!("this node is at block 1 and n{} at 3: it is stalled (for ", other + 1);
-    assert!(reported.level == Level::Problem && reported.message.starts_with(&expected), "{reported:?}");
+    assert!(reported.level == Level::Problem, "{reported:?}");
+    assert!(reported.message.starts_with(&expected), "{reported:?}");
     assert_eq!(logged(&cluster, follower, "cluster.behind"), 1, "{:?}", cluster.warnings[follower]);
     cluster.blocked.clear();
     cluster.run_ms(2_000);
@@ -173,7 +175,8 @@ fn follower_reports_a_broken_link_to_the_leader() {
     cluster.run_ms(3_000);
     let reported = finding(&mut cluster, follower, "cluster.answers");
     let expected = format!("the leader, n{}, does not respond to this node (for ", leader + 1);
-    assert!(reported.level == Level::Problem && reported.message.starts_with(&expected), "{reported:?}");
+    assert!(reported.level == Level::Problem, "{reported:?}");
+    assert!(reported.message.starts_with(&expected), "{reported:?}");
     cluster.blocked.clear();
     cluster.run_ms(1_000);
     assert!(matches!(cluster.replies[follower][&token], NodeReply::Balance(_)));
@@ -190,7 +193,9 @@ fn idle_members_learn_of_a_link_that_is_broken_in_one_direction() {
         cluster.run_ms(4_000);
         let unlinked = |id: usize| {
             let status = cluster.node(id).status();
-            Vec::from_iter((0..3).filter(|id| raftbank_api::consensus::is_unlinked(&status, &format!("n{}", id + 1))))
+            (0..3)
+                .filter(|id| raftbank_api::consensus::is_unlinked(&status, &format!("n{}", id + 1)))
+                .collect::<Vec<_>>()
         };
         assert_eq!(unlinked(bystander), [cut]);
         match is_to_leader {
@@ -199,7 +204,9 @@ fn idle_members_learn_of_a_link_that_is_broken_in_one_direction() {
         }
         cluster.blocked.clear();
         cluster.run_ms(2_000);
-        (0..3).for_each(|id| assert_eq!(findings(&mut cluster, id), []));
+        for id in 0..3 {
+            assert_eq!(findings(&mut cluster, id), []);
+        }
     }
 }
 
@@ -208,7 +215,9 @@ fn isolated_node_does_not_claim_to_receive_messages() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.leader();
     cluster.run_ms(1_000);
-    (0..3).for_each(|id| cluster.isolate(id));
+    for id in 0..3 {
+        cluster.isolate(id);
+    }
     let mut reported = 0;
     for _ in 0..500 {
         cluster.run_ms(10);
@@ -233,11 +242,16 @@ fn catching_up_is_a_note_and_stalling_a_problem() {
         cluster.write(leader, id, credit("alice", 1));
         cluster.run_ms(200);
     };
-    (0..20).for_each(|number| step(&mut cluster, &format!("b{number}")));
+    for number in 0..20 {
+        step(&mut cluster, &format!("b{number}"));
+    }
     let reported = finding(&mut cluster, follower, "cluster.behind");
-    assert!(reported.level == Level::Note && reported.message.contains("at 1000: it is catching up"), "{reported:?}");
+    assert!(reported.level == Level::Note, "{reported:?}");
+    assert!(reported.message.contains("at 1000: it is catching up"), "{reported:?}");
     assert_eq!(logged(&cluster, follower, "cluster.behind"), 0);
-    (0..10).for_each(|_| step(&mut cluster, "b0"));
+    for _ in 0..10 {
+        step(&mut cluster, "b0");
+    }
     assert_eq!(finding(&mut cluster, follower, "cluster.behind").level, Level::Problem, "it has stalled");
     assert_eq!(logged(&cluster, follower, "cluster.behind"), 1);
 }
@@ -259,7 +273,8 @@ fn leader_without_a_quorum_reports_a_stalled_cluster() {
     cluster.isolate(leader);
     cluster.run_ms(5_000);
     let reported = finding(&mut cluster, leader, "cluster.majority");
-    assert!(reported.level == Level::Problem && reported.message.contains("without this node: 1 of 3"), "{reported:?}");
+    assert!(reported.level == Level::Problem, "{reported:?}");
+    assert!(reported.message.contains("without this node: 1 of 3"), "{reported:?}");
 }
 
 #[test]

@@ -17,7 +17,8 @@ fn idle_node_sleeps_and_busy_node_does_not() {
     let mut slept = [0; 3];
     for _ in 0..100 {
         for (id, quiet) in quiet(&cluster).into_iter().enumerate() {
-            assert!(quiet <= max && (id != leader || quiet < timers.heartbeat_ticks), "{id} would sleep {quiet}");
+            assert!(quiet <= max, "{id} would sleep {quiet}");
+            assert!(id != leader || quiet < timers.heartbeat_ticks, "{id} would sleep {quiet}");
             slept[id] += u32::from(quiet > 0);
         }
         cluster.run_ms(TICK_MS);

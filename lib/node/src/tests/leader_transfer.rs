@@ -67,7 +67,8 @@ fn payments_survive_a_transfer() {
     }
     cluster.resume_syncs(0..3);
     response(&mut cluster, other, target.unwrap()).unwrap();
-    assert!(is_leader(&cluster, new) && !is_leader(&cluster, old));
+    assert!(is_leader(&cluster, new));
+    assert!(!is_leader(&cluster, old));
     cluster.run_ms(1_000);
     for (at, token) in &writes {
         assert!(is_committed(&cluster.replies[*at][token]), "{:?}", cluster.replies[*at].get(token));
@@ -98,7 +99,8 @@ fn impossible_transfer_is_refused_without_being_attempted() {
     cluster.run_ms(100);
     let token = request_transfer(&mut cluster, via, silent);
     assert_eq!(response(&mut cluster, via, token), Err("member_behind".into()));
-    assert!(is_leader(&cluster, leader) && cluster.successors[leader].is_empty());
+    assert!(is_leader(&cluster, leader));
+    assert!(cluster.successors[leader].is_empty());
 }
 
 #[test]
@@ -134,9 +136,11 @@ fn concurrent_transfer_to_another_member_is_refused() {
     let again = request_transfer(&mut cluster, other, one);
     assert_eq!(response(&mut cluster, leader, second), Err("other_wish".into()));
     cluster.blocked.clear();
-    assert!(response(&mut cluster, leader, first).is_ok() && response(&mut cluster, other, again).is_ok());
+    assert!(response(&mut cluster, leader, first).is_ok());
+    assert!(response(&mut cluster, other, again).is_ok());
     let second = request_transfer(&mut cluster, leader, other);
-    assert!(response(&mut cluster, leader, second).is_ok() && is_leader(&cluster, other));
+    assert!(response(&mut cluster, leader, second).is_ok());
+    assert!(is_leader(&cluster, other));
 }
 
 #[test]
@@ -155,7 +159,9 @@ fn shutdown_during_a_transfer_still_finds_a_successor() {
 #[test]
 fn transfer_times_out_without_a_quorum() {
     let (mut cluster, [leader, target, other]) = three_nodes();
-    [leader, target].into_iter().for_each(|at| cluster.isolate(at));
+    for at in [leader, target] {
+        cluster.isolate(at);
+    }
     cluster.run_ms(2_000);
     let token = request_transfer(&mut cluster, other, other);
     assert_eq!(response(&mut cluster, other, token), Err("timeout".into()));

@@ -86,7 +86,7 @@ fn check_finds_a_hung_disk_on_a_quiet_ledger_without_a_block() {
             let token = cluster.send(asked, NodeRequest::CheckMembers { timeout_ms: 6_000 });
             cluster.run_ms(wait_ms);
             let NodeReply::LeaderReport(Some(report)) = &cluster.replies[asked][&token] else { panic!("no report") };
-            Vec::from_iter((0..3).filter(|member| !report.members[*member].is_working()))
+            (0..3).filter(|member| !report.members[*member].is_working()).collect::<Vec<_>>()
         };
         assert_eq!(check(&mut cluster, 0), [0_usize; 0]);
         cluster.stall_syncs([hung]);

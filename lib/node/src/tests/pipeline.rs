@@ -86,7 +86,9 @@ fn blocks_in_flight_are_bounded_in_number_and_bytes() {
     cluster.resume_all();
     assert_eq!(last_sizes(&cluster, leader, 2), [1, 8]);
 
-    (0..3).for_each(|id| cluster.restart(id, |config| config.bytes_in_flight_max = 100_000));
+    for id in 0..3 {
+        cluster.restart(id, |config| config.bytes_in_flight_max = 100_000);
+    }
     let leader = cluster.leader();
     cluster.stall_followers(leader);
     let put = |key: u8| Operation::Put { key: vec![key], value: vec![7; 40_000] };
@@ -117,7 +119,9 @@ fn requests_that_arrive_together_share_a_block() {
         token: 1_000 + token,
         request: write(&format!("c{token}"), credit("alice", 1), 100).into(),
     };
-    (0..4).for_each(|token| cluster.hosts[leader].driver.push(event(token)));
+    for token in 0..4 {
+        cluster.hosts[leader].driver.push(event(token));
+    }
     cluster.event(leader, event(4));
     assert_eq!(last_sizes(&cluster, leader, 1), [5]);
 }
@@ -128,8 +132,8 @@ fn full_blocks_wait_for_no_sync_but_leave_one_at_a_time() {
     cluster.stall_syncs(0..3);
     cluster.windows = Some(Vec::new());
     let batch = |cluster: &mut Cluster, name: &str| {
-        let ids = Vec::from_iter((0..100).map(|number| format!("{name}{number}")));
-        let mut requests = Vec::from_iter(ids.iter().map(|id| (id.as_str(), credit("alice", 1))));
+        let ids: Vec<_> = (0..100).map(|number| format!("{name}{number}")).collect();
+        let mut requests: Vec<_> = ids.iter().map(|id| (id.as_str(), credit("alice", 1))).collect();
         requests.push(("shared", credit("alice", 7)));
         cluster.send(leader, pack(&requests))
     };
@@ -155,7 +159,9 @@ fn full_blocks_wait_for_no_sync_but_leave_one_at_a_time() {
 fn repeat_of_an_id_in_flight_waits_for_its_commit_and_delays_nothing() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     assert!(is_committed(&cluster.execute(leader, "old", credit("alice", 5))));
-    (0..3).for_each(|id| cluster.evict(id));
+    for id in 0..3 {
+        cluster.evict(id);
+    }
     cluster.stall_followers(leader);
     let first = cluster.write(leader, "x", credit("alice", 1));
     let repeats = [1, 2].map(|units| cluster.write(leader, "x", credit("alice", units)));
@@ -232,7 +238,9 @@ fn lookup_is_repeated_if_a_parent_is_committed_and_evicted_meanwhile() {
 #[test]
 fn block_is_mined_while_its_parents_commit() {
     let mut cluster = Cluster::with_difficulty(3, 4);
-    (0..3).for_each(|id| cluster.restart(id, |config| config.nonces_inline = 0));
+    for id in 0..3 {
+        cluster.restart(id, |config| config.nonces_inline = 0);
+    }
     let leader = cluster.leader();
     cluster.write(leader, "open", open("alice"));
     cluster.finalize(leader, 3);

@@ -49,7 +49,9 @@ fn leader_that_is_elected_again_commits_its_earlier_blocks() {
     let (mut cluster, old) = Cluster::pipelined(3);
     let other = (old + 1) % 3;
     let absent = (old + 2) % 3;
-    (0..3).for_each(|id| cluster.isolate(id));
+    for id in 0..3 {
+        cluster.isolate(id);
+    }
     let mut tokens = credits(&mut cluster, old, 0..4);
     cluster.run_ms(1_000);
     assert_ne!(cluster.node(old).role().0, Role::Leader);
@@ -137,7 +139,8 @@ fn follower_that_disputes_a_block_acknowledges_none_on_top_of_it() {
     let before = cluster.write(leader, "bob", open("bob"));
     let tokens = credits(&mut cluster, leader, 0..3);
     cluster.resume_all();
-    assert!(is_committed(&cluster.replies[leader][&before]) && is_waiting(&cluster, leader, &tokens));
+    assert!(is_committed(&cluster.replies[leader][&before]));
+    assert!(is_waiting(&cluster, leader, &tokens));
     cluster.blocked.clear();
     cluster.run_ms(2_000);
     assert!(tokens.iter().all(|token| is_committed(&cluster.replies[leader][token])));

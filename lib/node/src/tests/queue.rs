@@ -74,11 +74,9 @@ fn long_queue_is_truncated_and_reports_its_length() {
     }
     let reported = queue(&mut cluster, leader);
     let bytes = raftbank_codec::encode(&NodeReply::Queue(reported.clone())).len();
-    assert!(
-        reported.total == 100 && reported.rows.len() < 100 && bytes < 5 << 20,
-        "{} rows, {bytes} bytes",
-        reported.rows.len()
-    );
+    assert_eq!(reported.total, 100, "{} rows, {bytes} bytes", reported.rows.len());
+    assert!(reported.rows.len() < 100, "{} rows, {bytes} bytes", reported.rows.len());
+    assert!(bytes < 5 << 20, "{} rows, {bytes} bytes", reported.rows.len());
 }
 
 #[test]
@@ -100,7 +98,8 @@ fn keys_are_paginated() {
             let Some(NodeReply::Keys(KeysReply { keys, next, .. })) = cluster.replies[at].remove(&token) else {
                 panic!("no keys")
             };
-            assert!(keys.len() <= KEYS_ROWS_MAX && keys.iter().all(|(_, bytes)| *bytes == 3));
+            assert!(keys.len() <= KEYS_ROWS_MAX);
+            assert!(keys.iter().all(|(_, bytes)| *bytes == 3));
             found.extend(keys.into_iter().map(|(key, _)| String::from_utf8(key).unwrap()));
             pages += 1;
             after = next;

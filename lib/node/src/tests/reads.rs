@@ -26,7 +26,9 @@ fn turn(cluster: &mut Cluster, leader: usize, events: Vec<Event>) -> Output {
     let mut output = Output::default();
     let now = cluster.now(leader);
     let host = &mut cluster.hosts[leader];
-    events.into_iter().for_each(|event| host.driver.push(event));
+    for event in events {
+        host.driver.push(event);
+    }
     assert!(host.turn(now).is_none());
     assert_eq!(host.queued_writes().len(), 0, "a read writes nothing");
     for effect in host.outbox.effects.drain(..) {

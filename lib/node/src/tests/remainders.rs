@@ -49,7 +49,9 @@ fn remainder_is_reduced_by_refunds_in_flight_and_in_the_same_queue() {
         let (mut cluster, leader) = paid(&payment, 1);
         let at = (leader + offset) % 3;
         if is_archived {
-            (0..3).for_each(|node| cluster.evict(node));
+            for node in 0..3 {
+                cluster.evict(node);
+            }
         }
         cluster.stall_syncs(0..3);
         cluster.write(leader, "in-flight", refund(&payment, Some(10)));

@@ -34,7 +34,9 @@ fn retry_is_unknown_while_the_log_has_the_first_copy() {
     cluster.blocked.extend((0..3).filter(|to| *to != follower).map(|to| (leader, to)));
     cluster.blocked.extend((0..3).map(|to| (follower, to)));
     let first = pay(&mut cluster, leader, "rent", 1_000);
-    (0..3).for_each(|id| cluster.isolate(id));
+    for id in 0..3 {
+        cluster.isolate(id);
+    }
     cluster.run_ms(2_000);
     assert_eq!(failed(&cluster, leader, first), UNKNOWN);
     for at in [leader, follower] {

@@ -75,7 +75,8 @@ fn write_that_waits_in_a_partition_is_refused_when_it_heals() {
         let late = cluster.send(alone, conditional("late"));
         cluster.blocked.clear();
         cluster.run_ms(3_000);
-        assert!(is_refused(&cluster.replies[alone][&early]) && is_refused(&cluster.replies[alone][&late]));
+        assert!(is_refused(&cluster.replies[alone][&early]));
+        assert!(is_refused(&cluster.replies[alone][&late]));
         assert_eq!(cluster.balance_at(alone, "alice"), Some(0));
         assert!(settings(&mut cluster, alone, None).is_current);
     }
@@ -148,7 +149,7 @@ fn batch_cannot_write_a_setting() {
 #[test]
 fn settings_come_in_pages_and_only_they_change_the_version() {
     let (mut cluster, leader) = finalized();
-    let keys = Vec::from_iter((10..30).map(|number| format!("raftbank/settings/{number}").into_bytes()));
+    let keys: Vec<_> = (10..30).map(|number| format!("raftbank/settings/{number}").into_bytes()).collect();
     for (number, key) in keys.iter().enumerate() {
         assert!(is_committed(&cluster.execute(leader, &format!("set-{number}"), put(key, VALUE_BYTES_MAX))));
     }
@@ -158,6 +159,7 @@ fn settings_come_in_pages_and_only_they_change_the_version() {
     assert_eq!((version.version, version.rows.len()), (height, 0));
     let first = settings(&mut cluster, leader, Some(Vec::new()));
     let second = settings(&mut cluster, leader, first.rows.last().map(|row| row.key.clone()));
-    assert!(first.has_more && !second.has_more);
+    assert!(first.has_more);
+    assert!(!second.has_more);
     assert!(first.rows.iter().chain(&second.rows).map(|row| &row.key).eq(&keys));
 }

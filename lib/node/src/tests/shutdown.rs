@@ -55,10 +55,14 @@ fn leader_under_load_loses_nothing_and_is_succeeded_within_a_few_ticks() {
         let mut new = None;
         for round in 0..60 {
             if round == 20 {
-                (0..10).for_each(|_| write(&mut cluster, old));
+                for _ in 0..10 {
+                    write(&mut cluster, old);
+                }
                 cluster.event(old, Event::Shutdown);
             }
-            (0..members).filter(|at| round < 20 || *at != old).for_each(|at| write(&mut cluster, at));
+            for at in (0..members).filter(|at| round < 20 || *at != old) {
+                write(&mut cluster, at);
+            }
             cluster.sync();
             cluster.run_ms(10);
             if round >= 20 && new.is_none() {
@@ -66,7 +70,8 @@ fn leader_under_load_loses_nothing_and_is_succeeded_within_a_few_ticks() {
                 new = current_leader(&cluster).filter(|leader| *leader != old);
             }
         }
-        assert!(new.is_some() && ticks < 15, "{members} members: {ticks} ticks, and an election takes at least 15");
+        assert!(new.is_some(), "{members} members: {ticks} ticks, and an election takes at least 15");
+        assert!(ticks < 15, "{members} members: {ticks} ticks, and an election takes at least 15");
         assert!(stopped(&cluster, old));
         assert_eq!(cluster.successors[old], [NodeId::at(new.unwrap())]);
         cluster.resume_syncs(0..members);
@@ -83,7 +88,9 @@ fn leader_under_load_loses_nothing_and_is_succeeded_within_a_few_ticks() {
 fn reads_waiting_at_a_stopping_leader_are_served() {
     let (mut cluster, leader, followers) = three_nodes();
     // The followers' confirmations of the read barrier are lost.
-    followers.iter().for_each(|id| _ = cluster.blocked.insert((*id, leader)));
+    for id in &followers {
+        _ = cluster.blocked.insert((*id, leader));
+    }
     let own = cluster.send(leader, balance("alice"));
     let others = cluster.send(followers[0], balance("alice"));
     cluster.event(leader, Event::Shutdown);
@@ -116,7 +123,8 @@ fn stopping_follower_completes_its_clients_requests() {
     let token = cluster.write(follower, "x", credit("alice", 5));
     cluster.event(follower, Event::Shutdown);
     cluster.run_ms(500);
-    assert!(!stopped(&cluster, follower) && !cluster.replies[follower].contains_key(&token));
+    assert!(!stopped(&cluster, follower));
+    assert!(!cluster.replies[follower].contains_key(&token));
     let late = cluster.write(follower, "y", credit("alice", 5));
     cluster.run_ms(10);
     let reply = &cluster.replies[follower][&late];
@@ -137,11 +145,15 @@ fn forwarded_request_is_unknown_at_the_two_second_deadline() {
     let forwarded = cluster.write(follower, "x", credit("alice", 5));
     let own = cluster.write(leader, "y", credit("alice", 5));
     let queued = cluster.write(leader, "z", credit("alice", 5));
-    [leader, follower].into_iter().for_each(|id| cluster.event(id, Event::Shutdown));
+    for id in [leader, follower] {
+        cluster.event(id, Event::Shutdown);
+    }
     cluster.run_ms(1_990);
-    assert!(!stopped(&cluster, leader) && !stopped(&cluster, follower));
+    assert!(!stopped(&cluster, leader));
+    assert!(!stopped(&cluster, follower));
     cluster.run_ms(10);
-    assert!(stopped(&cluster, leader) && stopped(&cluster, follower));
+    assert!(stopped(&cluster, leader));
+    assert!(stopped(&cluster, follower));
     let kind = |at: usize, token: u64| match &cluster.replies[at][&token] {
         NodeReply::Failed(ApiError { kind, .. }) => *kind,
         other => panic!("{other:?}"),
@@ -185,7 +197,9 @@ fn node_without_a_quorum_or_peers_stops_at_once() {
 #[test]
 fn leader_stops_even_if_no_successor_takes_over() {
     let (mut cluster, leader, followers) = three_nodes();
-    followers.iter().for_each(|id| cluster.hosts[*id].node.inputs.push_back(Input::Eligible(false)));
+    for id in &followers {
+        cluster.hosts[*id].node.inputs.push_back(Input::Eligible(false));
+    }
     cluster.run_ms(10);
     cluster.event(leader, Event::Shutdown);
     let ms = until_stopped(&mut cluster, leader);
@@ -196,6 +210,10 @@ fn leader_stops_even_if_no_successor_takes_over() {
 #[test]
 fn all_nodes_can_stop_together() {
     let (mut cluster, ..) = three_nodes();
-    (0..3).for_each(|id| cluster.event(id, Event::Shutdown));
-    (0..3).for_each(|id| assert!(until_stopped(&mut cluster, id) <= 2_000));
+    for id in 0..3 {
+        cluster.event(id, Event::Shutdown);
+    }
+    for id in 0..3 {
+        assert!(until_stopped(&mut cluster, id) <= 2_000);
+    }
 }

@@ -18,7 +18,7 @@ fn leader_with_a_hung_disk_reports_it_and_hands_over() {
     for members in [3, 5] {
         let (mut cluster, old) = Cluster::pipelined(members);
         let term = cluster.node(old).role().2;
-        let hung = Vec::from_iter((0..members / 2).map(|offset| (old + offset) % members));
+        let hung: Vec<_> = (0..members / 2).map(|offset| (old + offset) % members).collect();
         let healthy = (old + 2) % members;
         cluster.stall_syncs(hung.clone());
         for _ in 0..6 {
@@ -58,7 +58,8 @@ fn syncs_of_two_seconds_are_no_stall() {
     for _ in 0..4 {
         write_for_a_second(&mut cluster, leader);
         write_for_a_second(&mut cluster, leader);
-        assert!(!reports_stall(&cluster, leader) && cluster.successors[leader].is_empty());
+        assert!(!reports_stall(&cluster, leader));
+        assert!(cluster.successors[leader].is_empty());
         cluster.sync();
     }
 }
@@ -109,5 +110,6 @@ fn stall_that_no_write_waits_for_is_only_reported() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     cluster.event(leader, Event::StoreBusy { age_ms: 4_000 });
     cluster.run_ms(2_000);
-    assert!(reports_stall(&cluster, leader) && cluster.successors[leader].is_empty());
+    assert!(reports_stall(&cluster, leader));
+    assert!(cluster.successors[leader].is_empty());
 }

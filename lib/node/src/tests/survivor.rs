@@ -35,7 +35,7 @@ fn survivor_learns_of_an_acknowledged_block_that_no_survivor_knows_to_be_committ
     assert!(!of_shorter.has_quorum);
     assert_eq!(of_longer.end.committed, of_shorter.end.committed);
     assert!(of_longer.end.is_ahead_of(&of_shorter.end));
-    let reachable = Vec::from_iter(of_shorter.peers.iter().filter(|peer| peer.is_reachable).map(|peer| peer.end));
+    let reachable: Vec<_> = of_shorter.peers.iter().filter(|peer| peer.is_reachable).map(|peer| peer.end).collect();
     assert_eq!((reachable, of_shorter.peers.len()), (vec![Some(of_longer.end)], 4));
 }
 

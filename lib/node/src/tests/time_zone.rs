@@ -32,7 +32,9 @@ fn later_by(hours: i64) -> (Cluster, usize) {
 }
 
 fn advance(cluster: &mut Cluster, hours: i64) {
-    cluster.skew_ms.iter_mut().for_each(|skew_ms| *skew_ms += hours * HOUR_MS);
+    for skew_ms in &mut cluster.skew_ms {
+        *skew_ms += hours * HOUR_MS;
+    }
     cluster.run_ms(500);
 }
 
@@ -91,7 +93,11 @@ fn retry_is_a_duplicate_after_midnight_a_change_of_zone_an_eviction_and_a_failov
     let changes: [fn(&mut Cluster); 4] = [
         |cluster| advance(cluster, 48),
         |cluster| set_zone(cluster, -8),
-        |cluster| (0..3).for_each(|node| cluster.evict(node)),
+        |cluster| {
+            for node in 0..3 {
+                cluster.evict(node);
+            }
+        },
         |cluster| {
             let leader = cluster.leader();
             cluster.isolate(leader);
@@ -134,7 +140,9 @@ fn day_is_closed_only_once_it_has_ended_locally() {
 
     // Further west, the closed day has not ended yet.
     set_zone(&mut cluster, -12);
-    (0..3).for_each(|node| cluster.evict(node));
+    for node in 0..3 {
+        cluster.evict(node);
+    }
     assert!(is_committed(&cluster.execute(at, "close", close)));
     assert_eq!(pay(&mut cluster, at, "paid", None), "new");
     assert_eq!((recorded_date(&cluster, at, "paid"), today(&mut cluster, at)), (None, Some(day(15))));

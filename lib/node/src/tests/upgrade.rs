@@ -39,7 +39,9 @@ fn levels(cluster: &Cluster) -> Vec<u32> {
 #[track_caller]
 fn assert_refused(result: Result<(), ApiError>, code: &str, words: &str) {
     let error = result.unwrap_err();
-    assert!(error.kind == FailKind::Refused && error.code == code && error.message.contains(words), "{error:?}");
+    assert!(error.kind == FailKind::Refused, "{error:?}");
+    assert!(error.code == code, "{error:?}");
+    assert!(error.message.contains(words), "{error:?}");
 }
 
 #[test]
@@ -108,7 +110,9 @@ fn old_clients_of_any_member_are_named_and_need_force() {
 #[test]
 fn finalize_is_not_forwarded_to_an_old_leader() {
     let (mut cluster, first) = Cluster::with_leader(3);
-    (0..3).filter(|id| *id != first).for_each(|id| cluster.restart(id, |config| config.level_max = 1));
+    for id in (0..3).filter(|id| *id != first) {
+        cluster.restart(id, |config| config.level_max = 1);
+    }
     cluster.isolate(first);
     cluster.run_ms(2_000);
     cluster.blocked.clear();
@@ -172,7 +176,8 @@ fn unknown_verb_is_unsupported() {
     let mut unknown = request("new", open("bob")).encode();
     unknown[0] = 200;
     let mut many = Many::default();
-    assert!(many.push(&request("known", open("carol")).encode()) && many.push(&unknown));
+    assert!(many.push(&request("known", open("carol")).encode()));
+    assert!(many.push(&unknown));
     for request in [
         NodeRequest::Write { request: unknown, by: String::new(), timeout_ms: 1_000 },
         NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 1_000 },

@@ -120,7 +120,9 @@ fn dry_run_write_and_retry_report_the_same_accounts() {
             for path in [dry_run, write] {
                 assert_eq!(summary(&response(&mut cluster, at, path(request))), format!("committed {balances}"));
             }
-            (0..3).filter(|_| evicts).for_each(|node| cluster.evict(node));
+            for node in (0..3).filter(|_| evicts) {
+                cluster.evict(node);
+            }
             for path in [dry_run, write] {
                 let retry = Request { limit: None, ..request.clone() };
                 assert_eq!(summary(&response(&mut cluster, at, path(&retry))), format!("duplicate {balances}"));

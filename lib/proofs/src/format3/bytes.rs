@@ -90,7 +90,8 @@ fn decode_entry(bytes: &[u8]) -> Option<Entry> {
     let mut entry = Reader(bytes);
     let mut request = Reader(entry.sized::<4>()?);
     let &[outcome @ ..=OUTCOME_MAX] = entry.0 else { return None };
-    let (verb, id) = (request.number::<1>()?, request.id()?);
+    let verb = request.number::<1>()?;
+    let id = request.id()?;
     let decoded = Request::new(id, request.operation(verb)?).ok()?;
     request.0.is_empty().then_some(Entry { request: decoded, outcome: Outcome::from_byte(outcome).ok()? })
 }
@@ -158,7 +159,9 @@ impl<'a> Reader<'a> {
     }
 
     fn leg(&mut self) -> Option<Leg> {
-        let (from, to, amount) = (self.account()?, self.account()?, self.money()?);
+        let from = self.account()?;
+        let to = self.account()?;
+        let amount = self.money()?;
         Some(Leg { from, to, amount, memo: self.text::<2>()?.to_owned() })
     }
 

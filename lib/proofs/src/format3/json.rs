@@ -118,7 +118,9 @@ impl<'a> Fields<'a> {
     }
 
     fn leg(&self) -> Result<Leg, ProofError> {
-        let (from, to, amount) = (self.account("from")?, self.account("to")?, self.money()?);
+        let from = self.account("from")?;
+        let to = self.account("to")?;
+        let amount = self.money()?;
         Ok(Leg { from, to, amount, memo: self.parse("memo", Some)?.to_owned() })
     }
 

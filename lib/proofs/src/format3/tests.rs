@@ -38,7 +38,8 @@ fn current_transfer_cannot_be_reinterpreted_as_a_payment_by_its_author() {
     let request = Request::new(RequestId::parse("t").expect("an id"), transfer).expect("a request");
     let request = request.by(Author::parse("mallory").ok()).dated(Day::new(2026, 1, 1)).expect("a date");
     let entry = Entry { request, outcome: Outcome::Committed };
-    let (genuine, bytes) = (receipt(&entry), entry.encode());
+    let genuine = receipt(&entry);
+    let bytes = entry.encode();
     genuine.check(None, None).expect("the current reading holds");
 
     let length = u32::try_from(bytes.len()).expect("short").to_be_bytes();

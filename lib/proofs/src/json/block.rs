@@ -62,7 +62,8 @@ fn read(line: &str, parse: fn(&str) -> Result<(usize, Entry), ProofError>) -> Re
     let (without_requests, requests) = split(line)?;
     let value = parse_value(WHAT, &without_requests)?;
     let (header, blinding) = Fields::of(WHAT, &value)?.header(requests.len())?;
-    let (mut entries, mut bytes) = (Vec::with_capacity(requests.len()), 0);
+    let mut entries = Vec::with_capacity(requests.len());
+    let mut bytes = 0;
     for request in requests {
         let (size, entry) = parse(request)?;
         bytes += size;
@@ -105,9 +106,13 @@ fn header_json(Block { header, blinding, .. }: &Block, movement_root: Option<Has
     });
     if let Some(Blinding { seed, cursor }) = blinding {
         object["seed"] = json!(text::base64(&seed.0));
-        cursor.iter().for_each(|cursor| object["backfill_cursor"] = json!(cursor.to_string()));
+        if let Some(cursor) = cursor {
+            object["backfill_cursor"] = json!(cursor.to_string());
+        }
     }
-    movement_root.iter().for_each(|root| object["movement_root"] = json!(root.to_string()));
+    if let Some(root) = &movement_root {
+        object["movement_root"] = json!(root.to_string());
+    }
     object["requests"] = Value::Array(requests);
     object
 }

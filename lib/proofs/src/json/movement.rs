@@ -33,7 +33,9 @@ pub fn movement_json(MovementRecord { kind, is_forced, leg, hold, refunds, .. }:
         object["force"] = json!(true);
     }
     for (field, id) in [("hold", hold), ("refunds", refunds)] {
-        id.iter().for_each(|id| object[field] = json!(id.as_str()));
+        if let Some(id) = id {
+            object[field] = json!(id.as_str());
+        }
     }
     object
 }
@@ -46,7 +48,8 @@ pub(crate) fn parse_movement(line: &str) -> Result<MovementRecord, ProofError> {
     let kind = LineKind::ALL.into_iter().find(|kind| kind_name(*kind) == name).ok_or_else(|| fields.invalid("kind"))?;
     let mut movement = MovementRecord::new(kind, fields.leg()?).map_err(|error| ProofError::malformed(WHAT, error))?;
     let id = |field: &str| fields.object.contains_key(field).then(|| fields.id(field)).transpose();
-    (movement.is_forced, movement.hold, movement.refunds) =
-        (fields.object.contains_key("force"), id("hold")?, id("refunds")?);
+    movement.is_forced = fields.object.contains_key("force");
+    movement.hold = id("hold")?;
+    movement.refunds = id("refunds")?;
     Ok(movement)
 }

@@ -164,7 +164,9 @@ impl<'v> Fields<'v> {
     }
 
     pub fn leg(&self) -> Result<Leg, ProofError> {
-        let (from, to, amount) = (self.account("from")?, self.account("to")?, self.money()?);
+        let from = self.account("from")?;
+        let to = self.account("to")?;
+        let amount = self.money()?;
         Ok(Leg { from, to, amount, memo: self.memo()? })
     }
 
@@ -230,7 +232,8 @@ impl<'v> Fields<'v> {
                 Verb::Close => Operation::Close { account: self.account("account")? },
                 Verb::Asset => Operation::Asset(self.asset()?),
                 Verb::Reverse => {
-                    let (original, amount) = (Box::new(self.original()?), self.money_or_all()?);
+                    let original = Box::new(self.original()?);
+                    let amount = self.money_or_all()?;
                     Operation::Reverse { original, amount, memo: self.memo()? }
                 }
                 Verb::Transfer => {
@@ -247,7 +250,8 @@ impl<'v> Fields<'v> {
                 Verb::Linked => Operation::Linked { legs: self.legs()? },
                 Verb::Pending => {
                     let Leg { from, to, amount, memo } = self.leg()?;
-                    let (timeout_ms, four_eyes) = (self.number("timeout_ms")?, self.flag("four_eyes")?);
+                    let timeout_ms = self.number("timeout_ms")?;
+                    let four_eyes = self.flag("four_eyes")?;
                     Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
                 }
                 Verb::Post => {

@@ -33,7 +33,9 @@ fn step_json(step: &Step) -> Value {
     }
     if let Step::Post { amount, memo, .. } | Step::Refund { amount, memo, .. } | Step::Draw { amount, memo, .. } = step
     {
-        amount.iter().for_each(|amount| put_money(&mut object, *amount));
+        if let Some(amount) = amount {
+            put_money(&mut object, *amount);
+        }
         object["memo"] = json!(memo);
     }
     match step {
@@ -50,8 +52,12 @@ fn step_json(step: &Step) -> Value {
         }
         Step::Adjust { hold, amount, timeout_ms } => {
             object["hold"] = json!(hold.as_str());
-            amount.iter().for_each(|amount| put_money(&mut object, *amount));
-            timeout_ms.iter().for_each(|timeout_ms| object["timeout_ms"] = json!(timeout_ms));
+            if let Some(amount) = amount {
+                put_money(&mut object, *amount);
+            }
+            if let Some(timeout_ms) = timeout_ms {
+                object["timeout_ms"] = json!(timeout_ms);
+            }
         }
         Step::Open { account, asset, overdraft } => put_terms(&mut object, account, *asset, *overdraft),
         Step::Hold { id, timeout_ms, four_eyes, .. } => {
@@ -62,7 +68,9 @@ fn step_json(step: &Step) -> Value {
         Step::Post { hold, .. } | Step::Void { hold } => object["hold"] = json!(hold.as_str()),
         Step::Refund { request, step, .. } => {
             object["request"] = json!(request.as_str());
-            step.iter().for_each(|step| object["step"] = json!(step));
+            if let Some(step) = step {
+                object["step"] = json!(step);
+            }
         }
     }
     object
@@ -112,7 +120,8 @@ impl Fields<'_> {
             "transfer" if has("force") => Step::ForcedTransfer(self.leg()?),
             "transfer" => Step::Transfer(self.leg()?),
             "hold" => {
-                let (timeout_ms, four_eyes) = (self.number("timeout_ms")?, self.flag("four_eyes")?);
+                let timeout_ms = self.number("timeout_ms")?;
+                let four_eyes = self.flag("four_eyes")?;
                 Step::Hold { id: self.id("id")?, leg: self.leg()?, timeout_ms, four_eyes }
             }
             "post" if has("final") => {
@@ -121,11 +130,13 @@ impl Fields<'_> {
             "post" => Step::Post { hold: self.id("hold")?, amount: self.money_or_all()?, memo: self.memo()? },
             "void" => Step::Void { hold: self.id("hold")? },
             "reverse" => {
-                let (request, step) = (self.id("request")?, has("step").then(|| self.byte("step")).transpose()?);
+                let request = self.id("request")?;
+                let step = has("step").then(|| self.byte("step")).transpose()?;
                 Step::Refund { request, step, amount: self.money_or_all()?, memo: self.memo()?, force: has("force") }
             }
             "draw" => {
-                let (from, to) = (self.sources().ok_or_else(|| self.invalid("sources"))?, self.account("to")?);
+                let from = self.sources().ok_or_else(|| self.invalid("sources"))?;
+                let to = self.account("to")?;
                 Step::Draw { from, to, amount: self.money_or_all()?, memo: self.memo()? }
             }
             "adjust" => {
@@ -161,7 +172,8 @@ impl Fields<'_> {
     }
 
     fn effect(&self) -> Result<Effect, ProofError> {
-        let (from, to) = (self.account("from")?, self.account("to")?);
+        let from = self.account("from")?;
+        let to = self.account("to")?;
         Ok(Effect { step: self.byte("step")?, part: self.byte("part")?, from, to, amount: self.money()? })
     }
 

@@ -121,11 +121,14 @@ pub fn totals_at(
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let (point, height) = resolve(source, at)?;
-    let (newer, mut totals) = (newer_names(source, known, height)?, Totals::default());
+    let newer = newer_names(source, known, height)?;
+    let mut totals = Totals::default();
     let names = sorted(known, &newer, prefix);
     for (done, account) in (0..).zip(&names) {
         step(sink, done, names.len() as u64)?;
-        state(source, account, point)?.into_iter().for_each(|state| totals.add(state));
+        if let Some(state) = state(source, account, point)? {
+            totals.add(state);
+        }
     }
     Ok(NodeReply::Totals { height, totals: totals.encode() })
 }

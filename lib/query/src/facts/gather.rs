@@ -38,7 +38,9 @@ impl Gathering {
         }
         let mut gathering = Self::default();
         let reply = &mut gathering.reply;
-        (reply.height, reply.level, reply.assets) = (state.tip().height, state.level(), state.assets().encode());
+        reply.height = state.tip().height;
+        reply.level = state.level();
+        reply.assets = state.assets().encode();
         for name in accounts {
             let account = state.account(&Account::parse(&name)?);
             reply.accounts.extend(account.map(|account| (name, account.asset.to_string())));
@@ -80,7 +82,8 @@ impl Gathering {
     /// # Errors
     /// See [`Error`].
     pub fn finish(mut self, source: &impl Source) -> Result<NodeReply, Error> {
-        let (facts, mut bytes) = (self.read(source)?, 0);
+        let facts = self.read(source)?;
+        let mut bytes = 0;
         for (id, recorded) in &facts.entries {
             let entry = recorded.entry.encode();
             bytes += entry.len();
@@ -97,8 +100,10 @@ impl Gathering {
     }
 
     pub(crate) fn read(&self, source: &impl Source) -> Result<Facts, Error> {
-        let (mut facts, mut finder) = (Facts { height: source.head(), ..Facts::default() }, Finder::new(source));
-        let (mut entries, mut refunded_holds) = (self.entries.clone(), BTreeSet::new());
+        let mut facts = Facts { height: source.head(), ..Facts::default() };
+        let mut finder = Finder::new(source);
+        let mut entries = self.entries.clone();
+        let mut refunded_holds = BTreeSet::new();
         for (id, step) in &self.payments {
             if !facts.entries.contains_key(id) {
                 let Some((at, time_ms, entry)) = finder.find(id)? else { continue };
@@ -160,8 +165,9 @@ fn as_named(Entry { request, outcome }: &Entry, id: &RequestId) -> Entry {
             Operation::Transaction(Box::new(Transaction::new(steps.cloned().collect(), Vec::new())))
         }
     };
-    let (date, by, metadata) =
-        (request.date.filter(|_| request.id == *id), request.by.clone(), request.metadata.clone());
+    let date = request.date.filter(|_| request.id == *id);
+    let by = request.by.clone();
+    let metadata = request.metadata.clone();
     Entry { request: Request { id: request.id.clone(), date, by, metadata, operation, limit: None }, outcome: *outcome }
 }
 

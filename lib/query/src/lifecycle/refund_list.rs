@@ -151,7 +151,7 @@ fn apportion(mut shares: Vec<&mut Share>, first: u64, refunded: u64, offset: imp
 
 /// For each hold of which a request made some captures among others: the first, and what was refunded of them all.
 fn captures_by_hold<'a>(paid: &'a Request, parts: &[RefundablePart]) -> BTreeMap<&'a RequestId, (Capture, u64)> {
-    let steps = Vec::from_iter(paid.operation.steps());
+    let steps: Vec<_> = paid.operation.steps().collect();
     let mut holds = BTreeMap::new();
     for part in parts.iter().filter(|part| part.is_one_of_several) {
         let step = usize::from(part.step);

@@ -75,7 +75,7 @@ pub fn refund_balances<'a, 's>(
     holds: impl Fn(&RequestId) -> Option<&'s Pending>,
     totals: impl Fn(&RequestId) -> Option<&'s Returned>,
 ) -> BTreeMap<u8, RefundBalance<'a>> {
-    let mut ids = BTreeSet::from_iter(parts.iter().filter_map(|(_, part)| part.hold()));
+    let mut ids: BTreeSet<_> = parts.iter().filter_map(|(_, part)| part.hold()).collect();
     ids.extend(original.map(|original| &original.id));
     let mut rest = BTreeMap::new();
     for id in ids {

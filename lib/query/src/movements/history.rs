@@ -22,13 +22,16 @@ pub fn history(
         return Err(Error::bad_range("a page of history is bounded by heights or times, not by value dates"));
     }
     let mut moved = around(source, Some(account), bounds)?;
-    let (start, end) = (Position::new(bounds.start, 0), Position::end_of(moved.to));
+    let start = Position::new(bounds.start, 0);
+    let end = Position::end_of(moved.to);
     let (first, wanted, is_reverse) = match window {
         HistoryWindow::Oldest { after, lines } => (start.max(Position::following(after)), lines, false),
         HistoryWindow::Newest { lines } => (start, lines, true),
     };
     // Only the two ends are kept, so that a large window costs no memory.
-    let (mut ends, mut lines, mut beyond) = (None, 0, None);
+    let mut ends = None;
+    let mut lines = 0;
+    let mut beyond = None;
     visit(source.mentions(account, first..=end, is_reverse)?, |mention| {
         if lines >= wanted {
             beyond = Some(*mention);

@@ -24,7 +24,8 @@ pub fn stream(
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let bounds = span.bounds(source, source.head())?;
-    let (first, mut rows) = (Position::following(after), Rows::new(source, sink));
+    let first = Position::following(after);
+    let mut rows = Rows::new(source, sink);
     // Payments that are dated into the span but were booked before or after it.
     dated::for_each(source, account, bounds, (first, bounds.start), |position| rows.push_at(position))?;
     let first = first.max(Position::new(bounds.start, 0));
@@ -43,7 +44,8 @@ pub fn stream(
                 step(sink, height - first.height(), bounds.end - first.height())?;
                 let block = decoded(source, height)?;
                 for (index, entry) in (0..).zip(&block.entries) {
-                    let (position, request) = (Position::new(height, index), &entry.request);
+                    let position = Position::new(height, index);
+                    let request = &entry.request;
                     let is_payment = request.operation.moves_money() && entry.outcome == Outcome::Committed;
                     if is_payment && position >= first && bounds.admits(request.date) {
                         rows.push(position, block.header.time_ms, entry)?;

@@ -16,7 +16,8 @@ const NAMES_PER_PAGE: usize = 2_048;
 
 pub fn page(source: &impl Source, bounds: Bounds, after: Option<&Account>, sink: &impl Sink) -> Result<Page, Error> {
     let names = source.names_after(after, NAMES_PER_PAGE)?;
-    let (mut budget, mut rows) = (Budget::new(PAGE_ROWS_MAX, sink), Vec::new());
+    let mut budget = Budget::new(PAGE_ROWS_MAX, sink);
+    let mut rows = Vec::new();
     let mut last = names.get(NAMES_PER_PAGE - 1);
     for account in &names {
         let mut first_payment = None;
@@ -29,7 +30,8 @@ pub fn page(source: &impl Source, bounds: Bounds, after: Option<&Account>, sink:
         if (first_payment.is_some() || opening != 0)
             && let Some(state) = booked(source, account, bounds.head + 1)?
         {
-            let (account, asset) = (account.to_string(), asset_row(state.asset));
+            let account = account.to_string();
+            let asset = asset_row(state.asset);
             rows.push(SpanAccountRow { account, asset, opening, first_payment });
         }
         budget.spend(4 * SEEK_COST)?;

@@ -59,7 +59,9 @@ mod tests {
     fn busy_day_keeps_its_extremes_and_its_quiet_neighbours() {
         let mut chart = Chart::default();
         chart.push(1, 1, 5);
-        (0..100_000).for_each(|at| chart.push(2, 1, if at == 777 { -9 } else { at % 7 }));
+        for at in 0..100_000 {
+            chart.push(2, 1, if at == 777 { -9 } else { at % 7 });
+        }
         chart.push(3, 2, 8);
         let points = chart.into_points();
         assert!((EXTRA_POINTS_MAX / 2..=EXTRA_POINTS_MAX + 3).contains(&points.len()), "{}", points.len());

@@ -21,7 +21,9 @@ pub fn history_page(
     asset: Asset,
     sink: &impl Sink,
 ) -> Result<HistoryPageReply, Error> {
-    let (account, is_reverse, head) = (Account::parse(&query.account)?, query.is_reverse, source.head());
+    let account = Account::parse(&query.account)?;
+    let is_reverse = query.is_reverse;
+    let head = source.head();
     let mut page = HistoryPageReply { asset: asset_row(asset), rows: Vec::new(), next: None };
     let end = Position::new(head + 1, 0);
     let (start, end) = match is_reverse {
@@ -32,7 +34,9 @@ pub fn history_page(
         return Ok(page);
     }
     let mut balance = balance_before(source, &account, if is_reverse { end } else { start })?;
-    let (mut budget, mut postings, mut last) = (Budget::new(query.limit, sink), Vec::new(), None);
+    let mut budget = Budget::new(query.limit, sink);
+    let mut postings = Vec::new();
+    let mut last = None;
     visit(source.mentions(&account, start..=Position(end.0 - 1), is_reverse)?, |mention| {
         if mention.lines == 0 {
             return Ok(true);
@@ -55,7 +59,8 @@ pub fn history_page(
             budget.add_row(posting.memo.len() + metadata_bytes(&posting.metadata));
             page.rows.push(PostingRow::from(posting));
         }
-        (balance, last) = (if is_reverse { before } else { after }, Some((moved.height, moved.index)));
+        balance = if is_reverse { before } else { after };
+        last = Some((moved.height, moved.index));
         Ok(true)
     })?;
     Ok(page)

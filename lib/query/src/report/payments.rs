@@ -47,7 +47,8 @@ impl<'a> Plan<'a> {
             let limit = plan.rare.as_ref().map_or(RARE_PAIR_MAX, Vec::len);
             let positions = source.first_with_metadata(&pair.0, &pair.1, span.clone(), limit)?;
             if positions.len() < limit {
-                (plan.pair, plan.rare) = (Some(pair), Some(positions));
+                plan.pair = Some(pair);
+                plan.rare = Some(positions);
             }
         }
         Ok(plan)
@@ -93,10 +94,11 @@ impl<'a> Plan<'a> {
 /// For each leg of [`payments_where`], the amounts that it is a share of: that of its step, and that of the request
 /// unless one step has that. Empty if there is only one leg.
 fn sums(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Vec<[Money; 2]> {
-    let (mut lines, mut sums) = (moved.lines(), Vec::new());
+    let mut lines = moved.lines();
+    let mut sums = Vec::new();
     lines.retain(|line| line.moved);
     if lines.len() > 1 {
-        let of_steps = Vec::from_iter(shares(&lines).map(|step| headline_amounts(step)[0]));
+        let of_steps: Vec<_> = shares(&lines).map(|step| headline_amounts(step)[0]).collect();
         let mut wholes = headline_amounts(&lines);
         wholes.retain(|whole| !of_steps.contains(whole));
         for (step, own) in shares(&lines).zip(of_steps) {
@@ -109,8 +111,11 @@ fn sums(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Vec<[Money
 
 pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &impl Sink) -> Result<Page, Error> {
     let plan = Plan::new(source, bounds, page)?;
-    let (mut budget, mut rows, mut next) = (Budget::new(page.limit, sink), Vec::new(), None);
-    let (mut blocks_done, blocks) = (0, bounds.end.saturating_sub(bounds.start));
+    let mut budget = Budget::new(page.limit, sink);
+    let mut rows = Vec::new();
+    let mut next = None;
+    let mut blocks_done = 0;
+    let blocks = bounds.end.saturating_sub(bounds.start);
     if page.with_metadata && !source.has_metadata()? {
         return Ok((ReportRows::Payments { rows, blocks: (blocks, blocks) }, None));
     }
@@ -133,7 +138,9 @@ pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &im
         for payment in plan.select(&moved) {
             // Each leg counts as a row, and the metadata once.
             let mut shared_bytes = metadata_bytes(&payment.metadata);
-            payment.parts.iter().for_each(|part| budget.add_row(part.memo.len() + std::mem::take(&mut shared_bytes)));
+            for part in &payment.parts {
+                budget.add_row(part.memo.len() + std::mem::take(&mut shared_bytes));
+            }
             rows.push(PaymentRow::from(payment));
         }
         Ok(true)
@@ -151,7 +158,9 @@ pub fn other_requests(
     sink: &impl Sink,
 ) -> Result<Page, Error> {
     let plan = Plan::new(source, bounds, page)?;
-    let (mut budget, mut rows, mut next) = (Budget::new(page.limit, sink), Vec::new(), None);
+    let mut budget = Budget::new(page.limit, sink);
+    let mut rows = Vec::new();
+    let mut next = None;
     let Some(pair) = plan.pair else { return Ok((ReportRows::OtherRequests(rows), None)) };
     let query = SearchQuery { author: page.author.clone(), ..plan.query };
     let heights = local_heights(source, bounds)?;

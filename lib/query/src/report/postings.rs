@@ -87,12 +87,16 @@ impl<'a, S: Source> Scope<'a, S> {
 }
 
 pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Sink) -> Result<Page, Error> {
-    let (source, first) = (scope.walk.source, SortKey::of(page.cursor));
-    let (mut rows, mut balance, mut next) = (Vec::new(), page.balance, None);
+    let source = scope.walk.source;
+    let first = SortKey::of(page.cursor);
+    let mut rows = Vec::new();
+    let mut balance = page.balance;
+    let mut next = None;
     if page.with_metadata && !source.has_metadata()? {
         return Ok((ReportRows::Postings { rows, balance }, None));
     }
-    let (mut budget, mut postings) = (Budget::new(page.limit, sink), Vec::new());
+    let mut budget = Budget::new(page.limit, sink);
+    let mut postings = Vec::new();
     scope.run(first, |key, mention| {
         let mention = mention.filter(|mention| scope.rows_of(mention) > 0);
         // A full page goes on to the next row, so that the last page is known to be the last.
@@ -148,7 +152,8 @@ pub fn check_change(account: &Account, mention: &Mention, change: Balance) -> Re
     if change == mention.change {
         return Ok(());
     }
-    let (height, index) = (mention.position.height(), mention.position.index());
+    let height = mention.position.height();
+    let index = mention.position.index();
     Err(Error::Corrupt(format!(
         "request {index} of block {height} changes the balance of {account} by {change}, but the index says {}",
         mention.change

@@ -20,7 +20,8 @@ pub fn fill_in(
         return Ok(());
     }
     // Earlier refunds of a hold cannot have taken anything from a later capture.
-    let (request, heights) = (&moved.entry.request, moved.height..=head);
+    let request = &moved.entry.request;
+    let heights = moved.height..=head;
     let mut own_total = source.refund_total(&request.id, heights.clone())?;
     let original = LazyCell::new(|| Original::of(request));
     let mut captures_by_hold = BTreeMap::new();
@@ -59,7 +60,8 @@ pub fn fill_in(
         let payer = if posting.change < 0 { Some(account) } else { posting.counterpart.as_ref() };
         let left = balance.split(balance.left).into_iter().find(|(owed, _)| Some(*owed) == payer);
         let units = paid.amount.get().saturating_sub(left.map_or(0, |(_, left)| left.amount.get()));
-        let (own, of_hold) = (totals(balance.caps[0].id).map(|total| &total.by), hold_total.as_ref());
+        let own = totals(balance.caps[0].id).map(|total| &total.by);
+        let of_hold = hold_total.as_ref();
         // A capture's own refund is known to be the later one only if it is also its hold's latest.
         let by = balance.reduced_by.as_ref().filter(|_| own != of_hold.map(|total| &total.by)).or(own);
         posting.returned = by.filter(|_| units > 0).map(|by| (paid.asset.show(units.into()), by.to_string()));

@@ -56,15 +56,17 @@ pub fn figures<S: Source>(
     with_chart: bool,
     sink: &impl Sink,
 ) -> Result<Page, Error> {
-    let (source, account, bounds) = (scope.walk.source, scope.account, scope.walk.bounds);
+    let source = scope.walk.source;
+    let account = scope.account;
+    let bounds = scope.walk.bounds;
     let SpanBalances { from, to, opening, closing, later, state } = SpanBalances::of(source, account, bounds)?;
     let is_chain_order = bounds.days.is_none();
     let (start, rows, turnover, chart) = match start {
         StatementStart::After(request) if is_chain_order => {
             let position = Position::following(request);
             let position = position.min(Position::new(bounds.end, 0)).max(Position::new(bounds.start, 0));
-            let (cursor, balance) =
-                (SortKey { day: 0, position }.cursor(0), balance_before(source, account, position)?);
+            let cursor = SortKey { day: 0, position }.cursor(0);
+            let balance = balance_before(source, account, position)?;
             (FirstRow { cursor, balance, left_out: 0 }, 0, Turnover::default(), Chart::default())
         }
         StatementStart::After(_) => {
@@ -101,9 +103,11 @@ pub fn figures<S: Source>(
     // An account that is opened after the span still has an asset.
     let state = if state.is_some() { state } else { booked(source, account, bounds.head + 1)? };
     let FirstRow { cursor, balance, left_out } = start;
-    let (asset, chart) = (state.map(|state| asset_row(state.asset)), chart.into_points());
+    let asset = state.map(|state| asset_row(state.asset));
+    let chart = chart.into_points();
     let figures = StatementFigures { asset, from, to, opening, closing, later, turnover, left_out, rows, chart };
-    let (account, filter) = (account.to_string(), scope.filter);
+    let account = account.to_string();
+    let filter = scope.filter;
     let next = PostingsPage { account, filter, with_metadata: false, cursor, balance, limit: PAGE_ROWS_MAX };
     Ok((ReportRows::Statement(figures), Some(ReportPart::Postings(next))))
 }
@@ -116,8 +120,11 @@ fn scan_span<'a, S: Source>(
     sink: &impl Sink,
 ) -> Result<SpanScan, Error> {
     let mut waypoints = vec![Waypoint { key: SortKey::default(), rows: 0, balance: opening }];
-    let (mut turnover, mut chart) = (Turnover::default(), Chart::default());
-    let (mut rows, mut balance, mut keys) = (0, opening, 0_u64);
+    let mut turnover = Turnover::default();
+    let mut chart = Chart::default();
+    let mut rows = 0;
+    let mut balance = opening;
+    let mut keys = 0_u64;
     Walk { candidates, ..scope.walk }.run(SortKey::default(), |key, mention| {
         keys += 1;
         // The spacing grows, so that the waypoints stay few.
@@ -197,12 +204,19 @@ fn seek_cursor<S: Source>(scope: &Scope<'_, S>, scan: &SpanScan, cursor: RowCurs
 
 /// Finds the last `wanted` rows in chain order without a pass over the span. Also returns how many there are.
 fn newest<S: Source>(scope: &Scope<'_, S>, wanted: u64, closing: Balance) -> Result<(FirstRow, u64), Error> {
-    let (source, account, bounds) = (scope.walk.source, scope.account, scope.walk.bounds);
-    let (first, last) = (Position::new(bounds.start, 0), Position::end_of(bounds.end - 1));
-    let (mut position, mut lines, mut balance) = (Position(last.0 + 1), 0, closing);
+    let source = scope.walk.source;
+    let account = scope.account;
+    let bounds = scope.walk.bounds;
+    let first = Position::new(bounds.start, 0);
+    let last = Position::end_of(bounds.end - 1);
+    let mut position = Position(last.0 + 1);
+    let mut lines = 0;
+    let mut balance = closing;
     visit(source.mentions(account, first..=last, true)?, |mention| {
         if lines < wanted {
-            (position, lines, balance) = (mention.position, lines + u64::from(mention.lines), balance - mention.change);
+            position = mention.position;
+            lines += u64::from(mention.lines);
+            balance -= mention.change;
         }
         Ok(lines < wanted)
     })?;

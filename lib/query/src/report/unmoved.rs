@@ -152,7 +152,9 @@ fn set_local_days(source: &impl Source, mentions: &mut [Mention]) -> Result<(), 
     let (Some(first), Some(last)) = (mentions.first(), mentions.last()) else { return Ok(()) };
     let day = day_of(first)?;
     if first.position.height() == last.position.height() || day == day_of(last)? {
-        mentions.iter_mut().for_each(|mention| mention.day = day);
+        for mention in mentions.iter_mut() {
+            mention.day = day;
+        }
         return Ok(());
     }
     let (earlier, later) = mentions.split_at_mut(mentions.len() / 2);

@@ -69,10 +69,13 @@ impl<'a, S: Source> Walk<'a, S> {
             position: mention.position,
         };
         let heights = self.bounds.dated_heights();
-        let (mut booked, mut dated) = (Lookahead::new(self.booked(first)?), Lookahead::new(self.dated(first)?));
+        let mut booked = Lookahead::new(self.booked(first)?);
+        let mut dated = Lookahead::new(self.dated(first)?);
         loop {
-            let (left, right) = (booked.peek()?, dated.peek()?);
-            let (left_key, right_key) = (left.first().map(key_of), right.first().map(key_of));
+            let left = booked.peek()?;
+            let right = dated.peek()?;
+            let left_key = left.first().map(key_of);
+            let right_key = right.first().map(key_of);
             let is_left = match (left_key, right_key) {
                 (None, None) => return Ok(()),
                 (Some(left), Some(right)) => left < right,
@@ -96,7 +99,8 @@ impl<'a, S: Source> Walk<'a, S> {
 
     /// The requests in the span's blocks, from `first` on.
     fn booked(&self, first: SortKey) -> Result<Mentions<'a>, Error> {
-        let (source, Bounds { start, end, head, .. }) = (self.source, self.bounds);
+        let source = self.source;
+        let Bounds { start, end, head, .. } = self.bounds;
         let mut position = first.position;
         if self.by_date && first.day == 0 {
             position = Position(0);
@@ -131,7 +135,8 @@ impl<'a, S: Source> Walk<'a, S> {
             Candidates::AccountSums(account) => (Some(account), true),
             Candidates::Metadata(_) | Candidates::All => (None, false),
         };
-        let (last_day, heights) = (last_day.map_or(u32::MAX, Day::number), heights.start..=heights.end - 1);
+        let last_day = last_day.map_or(u32::MAX, Day::number);
+        let heights = heights.start..=heights.end - 1;
         self.source.dated_mentions(account, (first.day, first.position), last_day, heights, may_sum)
     }
 }
@@ -146,7 +151,8 @@ fn all_requests(source: &impl Source, span: RangeInclusive<Position>) -> Mention
         if next > last {
             return Ok(false);
         }
-        let (height, header) = (next.height(), source.header(next.height())?);
+        let height = next.height();
+        let header = source.header(next.height())?;
         let day = Day::of(header.time_ms);
         batch
             .extend((next.index()..header.request_count).map(|index| Mention::bare(Position::new(height, index), day)));

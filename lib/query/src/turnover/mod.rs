@@ -219,7 +219,9 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
             return Ok(());
         }
         self.source.mentions_of_all(&batch.accounts, start..=end - 1, may_sum, &mut |at, mentions| {
-            mentions.iter().filter(|mention| mention.date.is_none()).try_for_each(|mention| each(at, mention))?;
+            for mention in mentions.iter().filter(|mention| mention.date.is_none()) {
+                each(at, mention)?;
+            }
             check_connected(self.sink)
         })
     }
@@ -234,7 +236,9 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
     ) -> Result<(), Error> {
         let heights = self.bounds.start..=self.bounds.head;
         self.source.dated_mentions_of_all(&batch.accounts, days, heights, may_sum, &mut |at, mentions| {
-            mentions.iter().try_for_each(|mention| each(at, mention))?;
+            for mention in mentions {
+                each(at, mention)?;
+            }
             check_connected(self.sink)
         })
     }

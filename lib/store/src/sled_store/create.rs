@@ -71,7 +71,9 @@ pub(super) fn fill<E: From<StoreError>>(
         let record = record?;
         let too_long = || StoreError::corrupt(format!("the block in record {} is too long to store", record.index));
         let (digest, parts) = record::rows_of(&record, watermark.term).ok_or_else(too_long)?;
-        parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
+        for (key, value) in parts {
+            sled.insert(&key, value)?;
+        }
         first.get_or_insert(record.index);
         watermark.term = record.term;
         watermark.last_index = record.index;
@@ -99,7 +101,9 @@ pub(super) fn finish(layout: &Layout) -> Result<(), StoreError> {
 
 /// Removes the leftovers of an interrupted creation, except for the marker.
 fn clear(layout: &Layout) -> Result<(), StoreError> {
-    [layout.sled(), layout.ranges(), layout.index()].iter().try_for_each(|dir| crashsafe::remove_dir_all(dir))?;
+    for dir in &[layout.sled(), layout.ranges(), layout.index()] {
+        crashsafe::remove_dir_all(dir)?;
+    }
     for path in [layout.watermark(), layout.meta()] {
         remove_file(&path)?;
         remove_file(&path.with_extension("new"))?;

@@ -57,7 +57,9 @@ impl Committed<'_> {
                 match message {
                     Message::Opening { bytes } => on_progress(Progress::Opening { bytes }),
                     Message::Records(records) => {
-                        records.into_iter().try_for_each(|record| each(record, on_progress))?
+                        for record in records {
+                            each(record, on_progress)?;
+                        }
                     }
                 }
             }

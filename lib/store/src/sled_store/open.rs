@@ -219,7 +219,9 @@ fn load(
     }
     if !torn.is_empty() {
         // Remove from the end, so that an interruption leaves a torn tail again.
-        torn.iter().rev().try_for_each(|key| sled.remove(key))?;
+        for key in torn.iter().rev() {
+            sled.remove(key)?;
+        }
         sled.sync()?;
         notes.push(format!(
             "a torn tail after record {} was truncated; none of it had been acknowledged (the durability watermark \
@@ -301,7 +303,9 @@ fn build_store(
     let Files { layout, meta, sled, watermark, recorded, mut notes } = files;
     let Derived { indexer, state, mut summary, changes } = derived;
     let tail: Vec<Record> = active.recent.iter().skip(1).cloned().collect();
-    tail.iter().for_each(|record| summary.push(record.index, record.term));
+    for record in &tail {
+        summary.push(record.index, record.term);
+    }
     assert!(summary.applied <= summary.last_index, "the state is derived from the log, and never ahead of it");
     if !recorded.closed {
         notes.push(format!(

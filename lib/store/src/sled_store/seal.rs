@@ -58,7 +58,9 @@ impl SledStore {
         for record in &self.recent {
             let (_, parts) =
                 record::rows_of(record, contents.summary.term_at(record.index - 1)).expect("it was stored before");
-            parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
+            for (key, value) in parts {
+                sled.insert(&key, value)?;
+            }
         }
         sled.sync()?;
         crashsafe::create_dir_all(&self.layout.ranges())?;

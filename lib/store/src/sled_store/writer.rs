@@ -178,7 +178,9 @@ impl SledStore {
             let Some((digest, parts)) = record::rows_of(record, summary.term_at(summary.last_index)) else {
                 return Err(StoreError::corrupt(format!("the entry of record {} is too long to store", record.index)));
             };
-            parts.into_iter().try_for_each(|(key, value)| self.sled()?.insert(&key, value))?;
+            for (key, value) in parts {
+                self.sled()?.insert(&key, value)?;
+            }
             self.last_digest = digest;
             self.active_bytes += log::weight(record);
             self.recent.push_back(record.clone());
@@ -197,7 +199,9 @@ impl SledStore {
         }
         // Remove from the end, so that a crash leaves no gap.
         let keys = log::keys(self.sled()?.tree(), from)?;
-        keys.iter().rev().try_for_each(|key| self.sled()?.remove(key))?;
+        for key in keys.iter().rev() {
+            self.sled()?.remove(key)?;
+        }
         self.last_digest = last_digest;
         Ok(())
     }

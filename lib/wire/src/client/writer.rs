@@ -20,7 +20,8 @@ pub(super) async fn write(
     socket: &mut (impl AsyncWrite + Unpin),
     is_shared: impl Fn() -> bool,
 ) -> io::Result<()> {
-    let (mut writing, mut has_yielded) = (pin!(queue.write_to(socket, STALL)), false);
+    let mut writing = pin!(queue.write_to(socket, STALL));
+    let mut has_yielded = false;
     poll_fn(move |cx| {
         has_yielded = !has_yielded && !queue.is_empty() && is_shared();
         if has_yielded {
@@ -62,7 +63,8 @@ mod tests {
 
     /// Queues four frames of five bytes, and runs the writer after each.
     fn writes(is_shared: bool) -> Vec<usize> {
-        let (queue, mut sizes) = (Queue::new(8, 100), Sizes(Vec::new()));
+        let queue = Queue::new(8, 100);
+        let mut sizes = Sizes(Vec::new());
         let mut writing = Box::pin(write(&queue, &mut sizes, || is_shared));
         for _ in 0..4 {
             queue.push(Frame::plain(vec![0])).unwrap();
@@ -80,7 +82,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn writer_resumes_without_a_further_request() {
-        let (queue, mut sizes) = (Queue::new(8, 100), Sizes(Vec::new()));
+        let queue = Queue::new(8, 100);
+        let mut sizes = Sizes(Vec::new());
         queue.push(Frame::plain(vec![0])).unwrap();
         queue.close();
         let begun = tokio::time::Instant::now();

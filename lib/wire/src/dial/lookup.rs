@@ -56,7 +56,9 @@ impl Lookup {
     }
 
     fn start(&self) -> io::Result<oneshot::Receiver<Answer>> {
-        let (address, resolver, cache) = (self.address.clone(), Arc::clone(&self.resolver), self.cache.clone());
+        let address = self.address.clone();
+        let resolver = Arc::clone(&self.resolver);
+        let cache = self.cache.clone();
         let resolve = move || {
             let mut found = resolver(&address)?;
             found.truncate(ADDRESSES_MAX);
@@ -81,7 +83,7 @@ fn read_cache(path: &Path) -> Vec<SocketAddr> {
 }
 
 fn write_cache(path: &Path, addresses: &[SocketAddr]) {
-    let lines = Vec::from_iter(addresses.iter().map(SocketAddr::to_string));
+    let lines: Vec<_> = addresses.iter().map(SocketAddr::to_string).collect();
     if let Err(error) = fs::write(path, lines.join("\n") + "\n") {
         tracing::warn!("cannot write {}: {error}; the next start will wait for the name server", path.display());
     }

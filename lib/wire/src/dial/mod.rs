@@ -99,8 +99,11 @@ impl Dialer {
             // That answer is as old as the last connection, so it does not replace this call's lookup.
             self.refresh().await;
         }
-        let (begun, mut attempts) = (Instant::now(), JoinSet::new());
-        let (mut next_attempt, mut tried, mut to_retry) = (begun, Vec::new(), Vec::new());
+        let begun = Instant::now();
+        let mut attempts = JoinSet::new();
+        let mut next_attempt = begun;
+        let mut tried = Vec::new();
+        let mut to_retry = Vec::new();
         // The first failure of each address.
         let mut failures: Vec<(SocketAddr, io::Error)> = Vec::new();
         loop {
@@ -147,7 +150,7 @@ impl Dialer {
         if self.lookup.is_none() {
             return failures.remove(0).1;
         }
-        let causes = Vec::from_iter(failures.iter().map(|(address, error)| format!("{address}: {error}")));
+        let causes: Vec<_> = failures.iter().map(|(address, error)| format!("{address}: {error}")).collect();
         io::Error::new(failures[0].1.kind(), causes.join("; "))
     }
 }

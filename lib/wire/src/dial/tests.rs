@@ -29,7 +29,8 @@ async fn network(address: SocketAddr) -> io::Result<u16> {
 
 #[tokio::test]
 async fn late_answer_is_kept_and_outlives_the_name_server_and_the_process() {
-    let (dir, (mut dialer, answers, resolver)) = (tempfile::tempdir().unwrap(), named());
+    let dir = tempfile::tempdir().unwrap();
+    let (mut dialer, answers, resolver) = named();
     dialer.cache_in(dir.path()).await;
     timeout(Duration::from_millis(20), dialer.race(Duration::from_millis(1), network)).await.unwrap_err();
     answers.send(vec![at(3)]).unwrap();
@@ -75,7 +76,8 @@ async fn dead_address_delays_neither_the_next_one_nor_a_restarted_server() {
 
 #[tokio::test(start_paused = true)]
 async fn errors_name_the_lookup_or_each_address() {
-    let ((mut dialer, _silent, _), limit) = (named(), Duration::from_secs(2));
+    let (mut dialer, _silent, _) = named();
+    let limit = Duration::from_secs(2);
     let error = dialer.race(limit, network).await.unwrap_err();
     assert_eq!(error.to_string(), "the name lookup failed: no response within 30s");
     dialer.known = vec![at(1), at(2)];

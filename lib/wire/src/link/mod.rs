@@ -188,7 +188,8 @@ impl Introduction {
         let is_plausible = faults.version <= time::millis(time::now() + CLOCK_SKEW_MAX);
         let is_newer = is_plausible && faults.version > self.hello.faults.version;
         if is_newer {
-            (self.hello.faults, self.faults_at) = (faults.clone(), Instant::now());
+            self.hello.faults = faults.clone();
+            self.faults_at = Instant::now();
         }
         is_newer
     }
@@ -218,13 +219,17 @@ impl LinkSender {
 
     /// Closes the connection for good.
     pub(crate) fn stop(&self) {
-        self.task.iter().for_each(AbortHandle::abort);
+        if let Some(task) = &self.task {
+            task.abort();
+        }
         self.queue().take().inspect(|queue| queue.discard());
     }
 
     /// Closes the current connection. The link makes a new one.
     pub(crate) fn reconnect(&self) {
-        self.queue().iter().for_each(|queue| queue.discard());
+        for queue in self.queue().iter() {
+            queue.discard();
+        }
     }
 
     /// Whether the address last led to this machine.

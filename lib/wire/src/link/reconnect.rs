@@ -34,7 +34,8 @@ pub(super) async fn run(
     let mut key = keys.next().copied().unwrap_or_default();
     let mut backoff = Backoff::new(config.backoff, QUICK_TRIES);
     let mut refused_backoff = Backoff::new(config.refused_backoff, 0);
-    let (mut failed_handshakes, mut has_problem) = (0_u32, false);
+    let mut failed_handshakes = 0_u32;
+    let mut has_problem = false;
     // Consecutive refusals, one for each key that was tried.
     let mut refusals = Vec::new();
     loop {

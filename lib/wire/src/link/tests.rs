@@ -111,7 +111,8 @@ async fn link_delivers_frames_and_peer_events() {
 #[tokio::test]
 async fn changes_during_the_handshake_are_sent_after_it() {
     let (listener, address) = listen().await;
-    let (introduction, (sender, _events)) = (introduction(), mpsc::channel(8));
+    let introduction = introduction();
+    let (sender, _events) = mpsc::channel(8);
     spawn_link(config(&address), Arc::clone(&introduction), 7, sender);
     let (mut relay, _) = listener.accept().await.unwrap();
     let seal = admission::listen(&mut relay, &secret(), LIMIT).await.unwrap().seal;
@@ -258,10 +259,13 @@ async fn link_ends_when_its_receiver_is_dropped() {
 
 #[test]
 fn backoff_grows_only_after_the_quick_tries() {
-    let (min, max) = (Duration::from_millis(50), Duration::from_millis(300));
+    let min = Duration::from_millis(50);
+    let max = Duration::from_millis(300);
     let mut pause = Backoff::new((min, max), 3);
-    let within =
-        |drawn: Duration, whole: Duration| assert!(drawn >= whole / 2 && drawn <= whole, "{drawn:?} of {whole:?}");
+    let within = |drawn: Duration, whole: Duration| {
+        assert!(drawn >= whole / 2, "{drawn:?} of {whole:?}");
+        assert!(drawn <= whole, "{drawn:?} of {whole:?}");
+    };
     for whole in [50, 50, 50, 50, 100, 200, 300, 300] {
         within(pause.next(), Duration::from_millis(whole));
     }

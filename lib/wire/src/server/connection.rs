@@ -74,7 +74,8 @@ pub(super) async fn serve<Q: Question>(
     } else {
         None
     };
-    let (by_owner, by_root) = (is_owner(&stream), stream.peer_cred().is_ok_and(|peer| peer.uid() == 0));
+    let by_owner = is_owner(&stream);
+    let by_root = stream.peer_cred().is_ok_and(|peer| peer.uid() == 0);
     let queue = Queue::counted(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX, unread);
     let connection = Connection::new(Arc::clone(&queue), config.stall);
     let permits = Arc::new(Semaphore::new(config.in_flight_max));

@@ -33,7 +33,8 @@ pub(super) async fn accept<Q: Question>(
     mut stopped: watch::Receiver<bool>,
 ) {
     let config = Arc::new(config);
-    let (mut connections, unread) = (JoinSet::new(), Arc::<AtomicUsize>::default());
+    let mut connections = JoinSet::new();
+    let unread = Arc::<AtomicUsize>::default();
     // A spare descriptor. When the process runs out, it is released so that a client can be sent the error.
     let mut spare = None;
     loop {

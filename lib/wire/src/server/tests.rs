@@ -64,7 +64,8 @@ async fn assert_time_out(calls: JoinSet<ClientError>) {
     tokio::time::advance(LIMIT).await;
     tokio::time::resume();
     for error in calls.join_all().await {
-        assert!(matches!(&error, ClientError::Lost(why) if why.contains("timed out")) && !error.not_sent(), "{error}");
+        assert!(matches!(&error, ClientError::Lost(why) if why.contains("timed out")), "{error}");
+        assert!(!error.not_sent(), "{error}");
     }
 }
 
@@ -241,7 +242,8 @@ async fn requests_in_flight_are_bounded_and_unsent_ones_are_reported() {
     let calls = fixture.leave_waiting(&client, 4).await;
     for _ in 0..2 {
         let error = client.call(&unanswered_request(), Duration::from_millis(10)).await.unwrap_err();
-        assert!(error.not_sent() && error.to_string().contains("too many requests"), "{error}");
+        assert!(error.not_sent(), "{error}");
+        assert!(error.to_string().contains("too many requests"), "{error}");
     }
     assert_time_out(calls).await;
     assert_eq!(*fixture.unanswered.borrow(), 4);
@@ -394,7 +396,11 @@ async fn client_that_does_not_read_is_closed() {
 
 #[tokio::test]
 async fn connections_above_the_limit_are_refused() {
-    let fixture = fixture(|config| (config.connections_max, config.reserved) = (2, 0)).await;
+    let fixture = fixture(|config| {
+        config.connections_max = 2;
+        config.reserved = 0;
+    })
+    .await;
     let first = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let second = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let error = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap_err();
@@ -413,8 +419,8 @@ async fn connections_above_the_limit_are_refused() {
 async fn client_of_the_wrong_daemon_is_refused() {
     let fixture = fixture(|_| {}).await;
     let error = Connection::<RelayRequest>::connect(&fixture.path, LIMIT).await.unwrap_err();
-    let (code, message) =
-        ("wrong_socket".to_owned(), "this is a node socket; use the relay's socket instead".to_owned());
+    let code = "wrong_socket".to_owned();
+    let message = "this is a node socket; use the relay's socket instead".to_owned();
     assert_eq!(error, ClientError::Refused { code, message });
 }
 
@@ -468,7 +474,8 @@ async fn coalesced_and_split_frames_are_both_served() {
     let mut stream = raw(&fixture.path).await;
     let frame = |id| Frame::numbered(id, 0, encode(&balance_request("bob"))).into_bytes();
     stream.write_all(&[frame(1), frame(2)].concat()).await.unwrap();
-    let (head, tail) = (&frame(3)[..5], &frame(3)[5..]);
+    let head = &frame(3)[..5];
+    let tail = &frame(3)[5..];
     stream.write_all(head).await.unwrap();
     tokio::task::yield_now().await;
     stream.write_all(tail).await.unwrap();

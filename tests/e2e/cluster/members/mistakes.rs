@@ -109,7 +109,7 @@ async fn payments_outlive_a_standby_that_dies_at_the_first_step() {
 
     cluster.start_node(standby).unwrap();
     ctl.text(&replace).unwrap();
-    assert_eq!(voters(&ctl), Vec::from_iter((0..4).filter(|node| *node != dead).map(name)));
+    assert_eq!(voters(&ctl), (0..4).filter(|node| *node != dead).map(name).collect::<Vec<_>>());
 }
 
 #[tokio::test]
@@ -121,7 +121,7 @@ async fn voter_that_must_leave_first_is_not_replaced_through_its_own_node() {
     assert_eq!(cluster.ctl(old).fails(3, &replace).unwrap(), "member_running");
     assert!(voters(&cluster.ctl(leader)).contains(&name(old)));
     cluster.ctl(leader).text(&replace).unwrap();
-    assert_eq!(voters(&cluster.ctl(leader)), Vec::from_iter((0..8).filter(|node| *node != old).map(name)));
+    assert_eq!(voters(&cluster.ctl(leader)), (0..8).filter(|node| *node != old).map(name).collect::<Vec<_>>());
 }
 
 #[tokio::test]
@@ -162,7 +162,7 @@ async fn interrupted_replacement_of_one_of_four_voters_is_finished_by_repeating_
         cluster.node(leader).change_members(&request, false).await.unwrap();
 
         ctl.text(&["member", "replace", &name(old), &name(standby)]).unwrap();
-        assert_eq!(voters(&ctl), Vec::from_iter((0..5).filter(|node| *node != old).map(name)));
+        assert_eq!(voters(&ctl), (0..5).filter(|node| *node != old).map(name).collect::<Vec<_>>());
     }
 }
 

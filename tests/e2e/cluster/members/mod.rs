@@ -23,7 +23,8 @@ use tokio::net::TcpStream;
 /// Clients of the first two nodes, with a generous timeout.
 fn load(cluster: &Cluster, prefix: &str) -> Load {
     let sockets = cluster.sockets()[..2].to_vec();
-    let (timeout, rest) = (PATIENCE, Duration::from_millis(10));
+    let timeout = PATIENCE;
+    let rest = Duration::from_millis(10);
     Load::start(&LoadPlan { sockets, timeout, rest, ..LoadPlan::new(cluster, prefix) })
 }
 

@@ -9,7 +9,7 @@ use raftbank_tests::members;
 fn roles(ctl: &Ctl) -> String {
     let listed = ctl.json(&["member"]).unwrap();
     let rows = listed["members"].as_array().unwrap().iter();
-    Vec::from_iter(rows.map(|row| format!("{} {}", row["id"], row["role"]).replace('"', ""))).join(", ")
+    rows.map(|row| format!("{} {}", row["id"], row["role"]).replace('"', "")).collect::<Vec<_>>().join(", ")
 }
 
 fn learner_replaces_a_dead_voter(engine: &str) {

@@ -53,7 +53,7 @@ impl Chain {
 
     /// Executes these requests as the next block.
     pub fn push(&mut self, requests: Vec<Request>, time_ms: u64) -> Result<()> {
-        let mut open = Vec::from_iter(self.state.pendings().open().map(|(id, hold)| (hold.expires_ms, id.clone())));
+        let mut open: Vec<_> = self.state.pendings().open().map(|(id, hold)| (hold.expires_ms, id.clone())).collect();
         open.sort();
         let executed = self.state.execute(requests, time_ms);
         let block = executed.block(executed.seal(&self.state, 1, members::name(1)));

@@ -25,7 +25,7 @@ async fn events_pass_a_block_that_expires_and_refunds_a_hold() -> Result<()> {
 
     let api = check_all(&chain, Plan::stable(1)).await?;
     let (events, _) = api.poll(&api.token, "from=3", None);
-    assert_eq!(Vec::from_iter(events.iter().map(|event| &event["verb"])), ["expire", "reverse"]);
+    assert_eq!(events.iter().map(|event| &event["verb"]).collect::<Vec<_>>(), ["expire", "reverse"]);
     assert_eq!(events[1]["movements"][0]["memo"], "room");
     Ok(())
 }
@@ -48,7 +48,7 @@ async fn captures_of_one_transaction_count_their_shared_remainder_once() -> Resu
     let page = api.gateway.ask("", "GET /request?id=stay", &[("cookie", &cookie)], None)?.text;
     let found = serde_json::json!({
         "summary": lookup["payment"]["amounts"][0]["refunded"],
-        "postings": Vec::from_iter(postings.map(|posting| &posting["returned"])),
+        "postings": postings.map(|posting| &posting["returned"]).collect::<Vec<_>>(),
         "page": page.contains(">0.01 EUR left<"),
     });
     assert_eq!(found, serde_json::json!({ "summary": "0.03", "postings": ["0.02", "0.01"], "page": true }), "{page}");

@@ -56,12 +56,12 @@ impl Reader<'_> {
                 match entry.request.transaction() {
                     Some(transaction) if entry.outcome == Outcome::Committed => {
                         for step in 0..transaction.steps.len() {
-                            let moved = Value::from_iter(lines.iter().filter(|line| line.step == step).map(movement));
+                            let moved: Value = lines.iter().filter(|line| line.step == step).map(movement).collect();
                             expected.push(json!([height, id, step, "committed", moved]));
                         }
                     }
                     _ => {
-                        let moved = Value::from_iter(lines.iter().map(movement));
+                        let moved: Value = lines.iter().map(movement).collect();
                         expected.push(json!([height, id, entry.request.verb(), entry.outcome.code(), moved]));
                     }
                 }
@@ -71,7 +71,7 @@ impl Reader<'_> {
         for event in self.stream(&self.api.token)? {
             let id = event.get("transaction").unwrap_or(&event["id"]);
             let what = event.get("step").unwrap_or(&event["verb"]);
-            let moved = Value::from_iter(items(&event["movements"]).iter().map(reported_movement));
+            let moved: Value = items(&event["movements"]).iter().map(reported_movement).collect();
             found.push(json!([event["height"], id, what, event["outcome"], moved]));
         }
         same("the events", &found, &expected)
@@ -96,7 +96,7 @@ impl Reader<'_> {
 
         // A hold that the request placed stands for all of its captures, whichever request made them.
         let mut sums = BTreeMap::<String, Balance>::new();
-        let placed = Vec::from_iter(entry.ids().filter(|_| entry.outcome == Outcome::Committed));
+        let placed: Vec<_> = entry.ids().filter(|_| entry.outcome == Outcome::Committed).collect();
         for id in &placed {
             if let Some(hold) = self.chain.state.pendings().get(id) {
                 *sums.entry(hold.from.to_string()).or_default() += Balance::from(self.refunds.of_hold(id));
@@ -167,7 +167,7 @@ impl Reader<'_> {
         if let Some(account) = receipt.leaf.account() {
             lines.retain(|line| line.accounts().contains(&account));
         }
-        same(&path, &proven, &Vec::from_iter(lines.iter().map(movement)))
+        same(&path, &proven, &lines.iter().map(movement).collect::<Vec<_>>())
     }
 
     fn statement(&self, account: &Account, closing: &str) -> Result<()> {

@@ -58,7 +58,7 @@ impl<'a> Refunds<'a> {
     /// Whether refunds of the entry's captures, each tried alone, would return more than one refund of all of them.
     pub fn has_shared_remainder(&self, entry: &Entry) -> bool {
         let movements = self.chain.movements(entry);
-        let steps = BTreeSet::from_iter(movements.iter().filter(|line| line.kind.captures()).map(|line| line.step));
+        let steps: BTreeSet<_> = movements.iter().filter(|line| line.kind.captures()).map(|line| line.step).collect();
         if steps.len() < 2 {
             return false;
         }

@@ -14,7 +14,8 @@ use super::{Api, hold, linked, op, steps, transfer, with};
 
 /// One field of every row on every page. `path` has a query string.
 fn pages(api: &Api, token: &str, path: &str, rows: &str, field: &str) -> Vec<Value> {
-    let (mut all, mut after) = (Vec::new(), String::new());
+    let mut all = Vec::new();
+    let mut after = String::new();
     loop {
         let page = api.get_as(token, &format!("{path}{after}"));
         assert_eq!(page.status, 200, "{path}: {}", page.text);
@@ -98,7 +99,8 @@ async fn balances_at_a_date_lists_by_prefix_and_exports() {
 
     for format in ["hledger", "beancount", "csv"] {
         let export = api.get(&format!("/v1/export?format={format}&from=2020-02-01&to=2020-02-29"));
-        assert!(export.text.contains("february") && !export.text.contains("january"), "{}", export.text);
+        assert!(export.text.contains("february"), "{}", export.text);
+        assert!(!export.text.contains("january"), "{}", export.text);
         assert_eq!(export.text.contains("opening balance"), format != "csv", "{}", export.text);
     }
     assert_eq!(api.get("/v1/export?format=pdf").status, 400);
@@ -113,8 +115,8 @@ async fn balances_at_a_date_lists_by_prefix_and_exports() {
     }
 
     // The library's collecting function keeps its bound.
-    let (node, span) =
-        (api.cluster.node(0), Span { from: Some(When::Day(20_200_101)), to: Some(When::Day(20_201_231)) });
+    let node = api.cluster.node(0);
+    let span = Span { from: Some(When::Day(20_200_101)), to: Some(When::Day(20_201_231)) };
     let up_to =
         async |most| node.journal_up_to(most, JournalFormat::Csv, span, |_, _| {}).await.err().map(|error| error.code);
     assert_eq!([up_to(2).await, up_to(1).await], [None, Some("too_many".to_owned())]);
@@ -123,7 +125,7 @@ async fn balances_at_a_date_lists_by_prefix_and_exports() {
 #[tokio::test]
 async fn newest_first_history_is_the_reverse_of_oldest_first_across_full_blocks() {
     let api = Api::start(Plan::new(1)).await;
-    let rows = Vec::from_iter((0..150).map(|number| with(transfer("a0", "a1", "1"), "id", &format!("row-{number}"))));
+    let rows: Vec<_> = (0..150).map(|number| with(transfer("a0", "a1", "1"), "id", &format!("row-{number}"))).collect();
     api.commit("/v1/transfers/linked", "before", &linked(&[("a0", "a1", "1"); 60]));
     assert_eq!(api.post("/v1/transfers/batch", "unused", &json!({ "transfers": rows })).status, 200);
     api.commit("/v1/transfers/linked", "after", &linked(&[("a0", "a1", "1"); 60]));
@@ -143,15 +145,17 @@ async fn newest_first_history_is_the_reverse_of_oldest_first_across_full_blocks(
         let request = format!("GET /v1/{path} HTTP/1.1\r\nhost: ledger\r\nauthorization: Bearer {}\r\n\r\n", api.token);
         stream.write_all(request.as_bytes()).map(|()| stream).unwrap()
     };
-    for mut stream in Vec::from_iter(paths.iter().cycle().take(105).map(send)) {
+    for mut stream in paths.iter().cycle().take(105).map(send).collect::<Vec<_>>() {
         let mut status = [0; 12];
         stream.read_exact(&mut status).unwrap();
         assert_eq!(String::from_utf8_lossy(&status), "HTTP/1.1 200");
     }
 
     // The released lookups still return the whole block.
-    let (node, id) = (api.cluster.node(0), raftbank_client::request_id("row-99").unwrap());
-    let (alone, shown) = (node.look_up_entry(&id).await.unwrap(), node.show(&id, |_, _| {}).await.unwrap());
+    let node = api.cluster.node(0);
+    let id = raftbank_client::request_id("row-99").unwrap();
+    let alone = node.look_up_entry(&id).await.unwrap();
+    let shown = node.show(&id, |_, _| {}).await.unwrap();
     assert!(alone.block.entries.is_empty());
     assert_eq!(shown.found.block.entries[alone.index as usize], alone.entry);
     node.receipt(&alone, None).await.unwrap();

@@ -115,8 +115,8 @@ async fn receipts_verify_offline() {
         );
     }
     assert!(fs::metadata(fixture.file("long.txt")).unwrap().len() <= 4_096);
-    let (ours, theirs) =
-        (["verify-receipt", "long.txt", "--keys", "keys.txt"], ["receipt", "long.txt", "--keys", "keys.txt"]);
+    let ours = ["verify-receipt", "long.txt", "--keys", "keys.txt"];
+    let theirs = ["receipt", "long.txt", "--keys", "keys.txt"];
     assert_both_exit(&fixture, &ours, &theirs, 2);
     let apart = ["--request", "long.json"];
     assert_both_exit(&fixture, &[&ours[..], &apart].concat(), &[&theirs[..], &apart].concat(), 0);
@@ -169,11 +169,13 @@ async fn export_verifies_offline_and_a_checkpoint_exposes_truncation() {
     fixture.save("head.txt", &["checkpoint", "--min-height", "6"]);
     fixture.save("chain.jsonl", &["export"]);
     let with_checkpoint = ["--checkpoint", "head.txt", "--keys", "keys.txt"];
-    let (ours, theirs) = (["verify", "--export", "chain.jsonl"], ["export", "chain.jsonl"]);
+    let ours = ["verify", "--export", "chain.jsonl"];
+    let theirs = ["export", "chain.jsonl"];
     assert_both_exit(&fixture, &[&ours[..], &with_checkpoint].concat(), &[&theirs[..], &with_checkpoint].concat(), 0);
     let text = fs::read_to_string(fixture.file("chain.jsonl")).unwrap();
     fs::write(fixture.file("cut.jsonl"), &text[..=text.trim_end().rfind('\n').unwrap()]).unwrap();
-    let (ours, theirs) = (["verify", "--export", "cut.jsonl"], ["export", "cut.jsonl"]);
+    let ours = ["verify", "--export", "cut.jsonl"];
+    let theirs = ["export", "cut.jsonl"];
     assert_both_exit(&fixture, &ours, &theirs, 0);
     assert_both_exit(&fixture, &[&ours[..], &with_checkpoint].concat(), &[&theirs[..], &with_checkpoint].concat(), 6);
     fixture.stop().await;
@@ -252,10 +254,8 @@ async fn rollback_of_all_disks_is_detected() {
     let evidence = fixture.run(&witness);
     let reported = String::from_utf8(evidence.stderr).unwrap();
     assert_eq!((evidence.status.code(), evidence.stdout.len()), (Some(6), 0), "{reported}");
-    assert!(
-        reported.contains(cosigned.trim_end()) && reported.contains("rewritten"),
-        "both checkpoints are the evidence: {reported}"
-    );
+    assert!(reported.contains(cosigned.trim_end()), "both checkpoints are the evidence: {reported}");
+    assert!(reported.contains("rewritten"), "both checkpoints are the evidence: {reported}");
     fixture.save("chain.jsonl", &["export"]);
     fixture.assert_detects(
         &["verify", "--export", "chain.jsonl", "--checkpoint", "monday.txt", "--keys", "keys.txt"],
@@ -289,12 +289,15 @@ async fn diff_explains_a_corrupt_node_against_a_healthy_one() {
     fixture.cluster.start_node(2).unwrap();
     assert_eq!(fixture.cluster.exited(2).await.unwrap().code(), Some(6));
     let healthy = fixture.cluster.socket(0);
-    let (healthy, damaged) = (healthy.to_str().unwrap(), damaged.to_str().unwrap());
+    let healthy = healthy.to_str().unwrap();
+    let damaged = damaged.to_str().unwrap();
     let output = fixture.run(&["diff", healthy, damaged]);
     let reported = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(6), "{reported}");
-    assert!(reported.contains("damage: ") && reported.contains("term and vote are missing"), "{reported}");
-    assert!(reported.contains("the same 5 blocks") && reported.contains("it stopped: "), "{reported}");
+    assert!(reported.contains("damage: "), "{reported}");
+    assert!(reported.contains("term and vote are missing"), "{reported}");
+    assert!(reported.contains("the same 5 blocks"), "{reported}");
+    assert!(reported.contains("it stopped: "), "{reported}");
     let other = fixture.cluster.socket(1);
     assert!(fixture.output_of(&["diff", healthy, other.to_str().unwrap()]).contains("the same 5 blocks"));
 }

@@ -43,7 +43,8 @@ async fn customers_prove_their_own_payments() -> Result<()> {
     errors(&ctl)?;
 
     let chain = ctl.text(&["export"])?;
-    let (stripped, receipt) = (without_movement_roots(&chain), ctl.text(&words("receipt new-paid"))?);
+    let stripped = without_movement_roots(&chain);
+    let receipt = ctl.text(&words("receipt new-paid"))?;
     ensure!(stripped.len() < chain.len());
     fs::write(ctl.file("chain"), stripped)?;
     cluster.stop_node(0).await?;
@@ -64,7 +65,8 @@ async fn a_thousand_movements_fit_one_receipt() -> Result<()> {
     cluster.leader().await?;
     let ctl = cluster.ctl(0);
     ctl.save("keys", &["keys"])?;
-    let (payers, memo) = (Vec::from_iter((0..1_000).map(|number| format!("a{number}"))), "\u{1}".repeat(150));
+    let payers = (0..1_000).map(|number| format!("a{number}")).collect::<Vec<_>>();
+    let memo = "\u{1}".repeat(150);
     let draw = |from: &[String]| json!({"op": "draw", "from": from, "to": "shop", "amount": "16", "memo": memo});
     transaction(&ctl, "dues", payers.chunks(8).map(draw).collect())?;
     let (text, _) = proven(&ctl, "dues --account a999", "2 paid from a999 to shop on *")?;

@@ -34,7 +34,8 @@ async fn a_refound_is_not_reported_as_rewritten_history() {
     fs::write(ctl.file("altered"), proof.to_string()).unwrap();
 
     let kept = format!("--refound. Its chain begins with all {} blocks of the older checkpoint", old.head.size);
-    let (kept, unproven) = (kept.as_str(), "--refound. The proof does not show");
+    let kept = kept.as_str();
+    let unproven = "--refound. The proof does not show";
     for (command, exit, code, words) in [
         ("consistency old", 6, "rewritten", kept),
         ("consistency old new", 6, "rewritten", kept),
@@ -47,7 +48,7 @@ async fn a_refound_is_not_reported_as_rewritten_history() {
         ("witness --state state --keys old-keys", 6, "other_bank", kept),
         ("witness --state state --keys new-keys", 2, "other_bank", kept),
     ] {
-        let (got, response) = ctl.object(&Vec::from_iter(command.split(' '))).unwrap();
+        let (got, response) = ctl.object(&command.split(' ').collect::<Vec<_>>()).unwrap();
         assert_eq!((got, response["error"]["code"].as_str()), (exit, Some(code)), "{command}: {response}");
         assert!(response["error"]["message"].as_str().unwrap().contains(words), "{command}: {response}");
     }

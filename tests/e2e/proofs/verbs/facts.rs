@@ -40,13 +40,13 @@ fn verdict(dir: &Path, call: &[String]) -> Result<Value> {
     let warning = ["refused: ", "committed: FORCED"].iter().any(|start| state.starts_with(start)).then_some(state);
     let headline = text.lines().take_while(|line| !line.starts_with("proven: "));
     ensure!(headline.eq(warning.into_iter().chain(fields["summary"].as_str())), "{text}");
-    Ok(json!({ "exit": 0, "fields": fields, "facts": Vec::from_iter(facts.lines()) }))
+    Ok(json!({ "exit": 0, "fields": fields, "facts": facts.lines().collect::<Vec<_>>() }))
 }
 
 /// Each call has the arguments of `verify.py` and the expected exit code.
 pub fn all_agree(dir: &Path, calls: &[(Vec<String>, u8)]) -> Result<()> {
     let list = tempfile::NamedTempFile::new()?;
-    fs::write(&list, serde_json::to_string(&Vec::from_iter(calls.iter().map(|(call, _)| call)))?)?;
+    fs::write(&list, serde_json::to_string(&calls.iter().map(|(call, _)| call).collect::<Vec<_>>())?)?;
     let mut others: Vec<(&str, Vec<Value>)> = Vec::new();
     for (interpreter, extension) in [("python3", "py"), ("node", "mjs")] {
         let script = format!("tests/e2e/proofs/verbs/verdicts.{extension}");
@@ -71,7 +71,7 @@ fn verifiers_agree_on_the_published_vectors() -> Result<()> {
     let mut cases = vectors::cases()?;
     cases.retain(|case| ["receipt", "balance"].contains(&case.args[0].as_str()));
     ensure!(cases.len() > 200, "{}", cases.len());
-    let calls = Vec::from_iter(cases.into_iter().map(|case| (case.args, case.exit)));
+    let calls: Vec<_> = cases.into_iter().map(|case| (case.args, case.exit)).collect();
     all_agree(&workspace().join("tests/vectors"), &calls)
 }
 
@@ -79,7 +79,8 @@ fn verifiers_agree_on_the_published_vectors() -> Result<()> {
 #[ignore = "slow"]
 fn verifiers_agree_on_the_receipts_of_random_requests() -> Result<()> {
     let ledger = SampleLedger::random(raftbank_tests::seed(1), if raftbank_tests::long() { 200 } else { 15 })?;
-    let (dir, mut calls) = (tempfile::tempdir()?, Vec::new());
+    let dir = tempfile::tempdir()?;
+    let mut calls = Vec::new();
     let file = |name: String, text: String| fs::write(dir.path().join(&name), text).map(|()| name);
     let keys = file("keys".to_owned(), ledger.keys()?.to_string())?;
     let accounts = [None, Some(Account::parse("shop")?), Some(Account::parse("a")?)];
@@ -99,7 +100,9 @@ fn verifiers_agree_on_the_receipts_of_random_requests() -> Result<()> {
 #[test]
 #[ignore = "slow"]
 fn verifiers_agree_on_every_verb_refusal_and_member_change() -> Result<()> {
-    let (dir, mut calls, mut seen) = (tempfile::tempdir()?, Vec::new(), BTreeSet::new());
+    let dir = tempfile::tempdir()?;
+    let mut calls = Vec::new();
+    let mut seen = BTreeSet::new();
     let (members, member_keys) = SampleLedger::with_changes("facts")?;
     let others = [SampleLedger::with_every_verb()?, SampleLedger::with_assets()?, SampleLedger::two_phase()?];
     let keys = others.iter().map(SampleLedger::keys).collect::<Result<Vec<_>>>()?;
@@ -120,9 +123,11 @@ fn verifiers_agree_on_every_verb_refusal_and_member_change() -> Result<()> {
             };
             // Signed by all, as the voters may have changed.
             let mut receipt = ledger.receipt(height, index, ledger.blocks.len());
-            receipt.log.checkpoint = ledger.signed_by(ledger.blocks.len(), &Vec::from_iter(0..ledger.signers.len()));
+            receipt.log.checkpoint =
+                ledger.signed_by(ledger.blocks.len(), &(0..ledger.signers.len()).collect::<Vec<_>>());
             let receipt = file("receipt", receipt.to_string())?;
-            let (keys, request) = (file("keys", keys.to_string())?, file("request", format!("{json}\n"))?);
+            let keys = file("keys", keys.to_string())?;
+            let request = file("request", format!("{json}\n"))?;
             calls.push((["receipt", &receipt, "--keys", &keys, "--request", &request].map(str::to_owned).to_vec(), 0));
         }
     }

@@ -28,7 +28,7 @@ fn others_verify(dir: &Path, file: &str, code: i32, words: &str) -> Result<()> {
 
 /// The same for the arguments of `verify.py`.
 fn others_run(dir: &Path, arguments: &[&str], code: i32, words: &str) -> Result<()> {
-    let files = Vec::from_iter(arguments.iter().copied().skip(1).step_by(2));
+    let files: Vec<_> = arguments.iter().copied().skip(1).step_by(2).collect();
     let python = run("python3", "verifier/verify.py", dir, arguments);
     let javascript = run("node", "tests/browser/check-receipt.mjs", dir, &files);
     for (exit, printed) in python.into_iter().chain(javascript) {
@@ -39,7 +39,8 @@ fn others_run(dir: &Path, arguments: &[&str], code: i32, words: &str) -> Result<
 
 #[test]
 fn every_verb_passes_all_three_verifiers() -> Result<()> {
-    let (ledger, dir) = (SampleLedger::with_every_verb()?, tempfile::tempdir()?);
+    let ledger = SampleLedger::with_every_verb()?;
+    let dir = tempfile::tempdir()?;
     let keys = ledger.keys()?;
     fs::write(dir.path().join("keys.txt"), keys.to_string())?;
     let mut calls = Vec::new();
@@ -70,7 +71,7 @@ fn every_verb_passes_all_three_verifiers() -> Result<()> {
 fn python_executes_random_transactions_as_the_ledger_does() -> Result<()> {
     let seed = raftbank_tests::seed(1);
     let ledger = SampleLedger::random(seed, if raftbank_tests::long() { 1_000 } else { 100 })?;
-    let outcomes = BTreeSet::from_iter(ledger.requests().map(|(.., entry)| entry.outcome.code()));
+    let outcomes: BTreeSet<_> = ledger.requests().map(|(.., entry)| entry.outcome.code()).collect();
     ensure!(outcomes.len() >= 15, "seed {seed}: {outcomes:?}");
     let dir = tempfile::tempdir()?;
     let export: String = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
@@ -100,7 +101,8 @@ fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
 
 #[test]
 fn all_three_verifiers_accept_the_receipt_of_a_long_transaction() -> Result<()> {
-    let (ledger, dir) = (SampleLedger::with_long_transaction()?, tempfile::tempdir()?);
+    let ledger = SampleLedger::with_long_transaction()?;
+    let dir = tempfile::tempdir()?;
     let request = format!("{}\n", entry_json(&ledger.blocks[2].entries[0]));
     ensure!(request.len() > 800_000, "{} bytes", request.len());
     fs::write(dir.path().join("request.json"), request)?;

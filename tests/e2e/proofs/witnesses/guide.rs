@@ -25,13 +25,13 @@ async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
         "transfer customer:bob a0 5 --force --id chargeback",
         "attest customer: --id owed-2026",
     ] {
-        ctl.text(&Vec::from_iter(line.split(' '))).unwrap();
+        ctl.text(&line.split(' ').collect::<Vec<_>>()).unwrap();
     }
     fs::copy(workspace().join("verifier/verify.py"), ctl.file("verify.py")).unwrap();
     let token = fixture.gateway.token(&["add", "auditor", "--role", "audit"]).unwrap();
 
     let guide = fs::read_to_string(workspace().join("docs/guide/audit.md")).unwrap();
-    let script = Vec::from_iter(guide.lines().filter_map(|line| line.strip_prefix("    $ "))).join("\n");
+    let script = guide.lines().filter_map(|line| line.strip_prefix("    $ ")).collect::<Vec<_>>().join("\n");
     let programs = program("bankctl").unwrap().with_file_name("");
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", &script])

@@ -49,7 +49,7 @@ impl Fixture {
     /// Writes `[witness]` with the URLs of the first witnesses.
     fn configure(&self, count: usize) {
         let url = |witness: &Witness| format!("{} http://{}/prefix", witness.key.name(), witness.address);
-        let urls = Vec::from_iter(self.witnesses[..count].iter().map(url));
+        let urls: Vec<_> = self.witnesses[..count].iter().map(url).collect();
         let [path, keys, key] = ["httpd.toml", "keys.txt", "submission.key"].map(|name| self.cluster.file(name));
         let text = fs::read_to_string(&path).unwrap();
         let before = text.split("[witness]").next().unwrap();
@@ -63,7 +63,9 @@ impl Fixture {
         assert_eq!(code, 0, "{printed}");
         let key = VerifierKey::parse(printed.lines().find_map(|line| line.strip_prefix("key ")).unwrap()).unwrap();
         assert!(printed.starts_with(&format!("origin {}\n", key.name())), "{printed}");
-        self.witnesses.iter().for_each(|witness| witness.state.lock().unwrap().log = Some(key.clone()));
+        for witness in &self.witnesses {
+            witness.state.lock().unwrap().log = Some(key.clone());
+        }
         self.gateway.reload().unwrap();
         self.await_metric("up", 1, 1);
     }
@@ -135,12 +137,14 @@ impl Fixture {
 #[tokio::test]
 async fn witnessed_proofs_verify_across_a_member_change() {
     let mut fixture = Fixture::start(Plan::stable(1)).await;
-    let (ctl, first) = (fixture.cluster.ctl(0), fixture.pay("first"));
+    let ctl = fixture.cluster.ctl(0);
+    let first = fixture.pay("first");
     assert_eq!(fixture.get("/v1/checkpoint?witnessed=true").code(), "no_witnesses");
     for (count, complaint) in [(1, "requires 2 witnesses"), (3, "raftbank-httpd submission-key")] {
         fixture.configure(count);
         let (code, printed) = fixture.httpd("--check-config");
-        assert!(code == 2 && printed.contains(complaint), "{printed}");
+        assert_eq!(code, 2, "{printed}");
+        assert!(printed.contains(complaint), "{printed}");
     }
     fixture.register();
     let secret = fs::read(ctl.file("submission.key")).unwrap();
@@ -167,7 +171,8 @@ async fn witnessed_proofs_verify_across_a_member_change() {
     let legs = ["a1", "a2"].map(|to| json!({ "from": "a0", "to": to, "amount": "1" }));
     fixture.gateway.write(&fixture.token, "/v1/transfers/linked", "cart", &json!({ "transfers": legs })).unwrap();
     let own = fixture.save("/v1/requests/cart/receipt?account=a1&witnessed=true", "receipt");
-    assert!(fixture.verifies("receipt", "keys.txt") && own["receipt"].as_str().unwrap().contains("\naccount a1\n"));
+    assert!(fixture.verifies("receipt", "keys.txt"));
+    assert!(own["receipt"].as_str().unwrap().contains("\naccount a1\n"));
     assert!(fixture.browse("/request?id=cart").text.contains("Cosigned by witnesses"));
     for path in
         ["/receipt?file=receipt&id=cart", "/receipt?file=receipt&id=cart&account=a1", "/proof?file=proof&account=a1"]
@@ -180,7 +185,8 @@ async fn witnessed_proofs_verify_across_a_member_change() {
     fixture.pay("third");
     fixture.save("/v1/requests/third/receipt?witnessed=true", "receipt");
     let followed = ctl.save("new-keys.txt", &["keys", "--since", "keys.txt"]).unwrap();
-    assert!(followed.contains("\nwitnesses 2\n") && followed.contains("\nchange "), "{followed}");
+    assert!(followed.contains("\nwitnesses 2\n"), "{followed}");
+    assert!(followed.contains("\nchange "), "{followed}");
     assert!(fixture.verifies("receipt", "new-keys.txt"));
     eventually("the gateway has polled the change", || fixture.browse("/keys.txt").text == followed);
     assert_eq!(fixture.save(&format!("/v1/consistency?old={old}&witnessed=true"), "proof")["old_size"], old);
@@ -231,7 +237,8 @@ async fn a_faulty_witness_is_reported_and_stops_no_payment() {
         fixture.await_metric("up", 1, 0);
         fixture.pay(&format!("{behaviour:?}"));
         let receipt = fixture.save(&format!("/v1/requests/{behaviour:?}/receipt?witnessed=true"), "receipt");
-        assert!(fixture.verifies("receipt", "keys.txt") && !receipt.to_string().contains("example/w1"), "{receipt}");
+        assert!(fixture.verifies("receipt", "keys.txt"), "{receipt}");
+        assert!(!receipt.to_string().contains("example/w1"), "{receipt}");
     }
 
     fixture.witnesses[1].behave(Behaviour::Dead);
@@ -242,10 +249,12 @@ async fn a_faulty_witness_is_reported_and_stops_no_payment() {
             fixture.gateway.ask(&fixture.token, "GET /v1/requests/unwitnessed/receipt?witnessed=true", &[], None)
         });
         for what in ["GET /receipt?id=unwitnessed", "GET /proof?account=a1"] {
-            let (gateway, cookie) = (&fixture.gateway, format!("raftbank={}", fixture.token));
+            let gateway = &fixture.gateway;
+            let cookie = format!("raftbank={}", fixture.token);
             scope.spawn(move || {
                 let page = gateway.ask("", what, &[("cookie", &cookie)], None).unwrap();
-                assert!(page.status == 503 && page.text.contains("Not witnessed yet"), "{}", page.text);
+                assert_eq!(page.status, 503, "{}", page.text);
+                assert!(page.text.contains("Not witnessed yet"), "{}", page.text);
             });
         }
         let checkpoint = fixture.get("/v1/checkpoint?witnessed=true").json;
@@ -257,7 +266,9 @@ async fn a_faulty_witness_is_reported_and_stops_no_payment() {
     fixture.download("/receipt?file=receipt&id=unwitnessed&witnessed=false", "download");
     fixture.save("/v1/requests/Silent/receipt?witnessed=true", "receipt");
 
-    fixture.witnesses.iter().for_each(|witness| witness.behave(Behaviour::Honest));
+    for witness in &fixture.witnesses {
+        witness.behave(Behaviour::Honest);
+    }
     fixture.await_metric("size_blocks", 1, height + 1);
     let head = Checkpoint::parse(fixture.save("/v1/checkpoint?witnessed=true", "note")["note"].as_str().unwrap());
     let head = head.unwrap().head;

@@ -44,7 +44,11 @@ impl Witness {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let witness = Self { key: key.verifier(), address: listener.local_addr().unwrap(), state: Arc::default() };
         let state = Arc::clone(&witness.state);
-        thread::spawn(move || listener.incoming().flatten().for_each(|stream| drop(serve(&stream, &key, &state))));
+        thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                drop(serve(&stream, &key, &state));
+            }
+        });
         witness
     }
 

@@ -7,7 +7,8 @@ use raftbank_tests::vectors::cases;
 
 #[test]
 fn javascript_requires_the_same_witnesses() {
-    let cases = Vec::from_iter(cases().unwrap().into_iter().filter(|case| case.args[1].contains("witnesses-receipt")));
+    let cases: Vec<_> =
+        cases().unwrap().into_iter().filter(|case| case.args[1].contains("witnesses-receipt")).collect();
     assert!(cases.len() >= 12);
     for case in cases {
         let mut command = Command::new("node");

@@ -54,7 +54,8 @@ fn main() -> Result<ExitCode> {
     let rows = compare(&Counts::read(&recorded)?, &now, |name| !valgrind && name.ends_with("/instructions"));
     print!("{}", table(&rows));
     let count = |wanted: fn(Verdict) -> bool| rows.iter().filter(|row| wanted(row.verdict)).count();
-    let (failed, fell) = (count(Verdict::fails), count(|verdict| verdict == Verdict::Fell));
+    let failed = count(Verdict::fails);
+    let fell = count(|verdict| verdict == Verdict::Fell);
     if fell > 0 {
         println!("{fell} fell far below their record: tighten it with tests/counts/run --record");
     }

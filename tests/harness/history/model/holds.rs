@@ -55,7 +55,8 @@ impl Hold {
         }
         for capture in &mut self.captures {
             let passed = units.min(capture.moved - capture.passed);
-            (capture.passed, units) = (capture.passed + passed, units - passed);
+            capture.passed += passed;
+            units -= passed;
         }
     }
 }
@@ -102,7 +103,9 @@ impl Model {
         let not_by = if four_eyes { Some(by.ok_or("same_author")?.clone()) } else { None };
         self.check_transfer(&BTreeMap::new(), from, to, amount)?;
         self.reserve(from, units(amount));
-        let (from, to, expires_ms) = (from.to_owned(), to.to_owned(), self.time_ms.saturating_add(timeout_ms));
+        let from = from.to_owned();
+        let to = to.to_owned();
+        let expires_ms = self.time_ms.saturating_add(timeout_ms);
         let hold = Hold { from, to, amount, expires_ms, not_by, ended: None, captures: Vec::new(), covered_left: 0 };
         self.holds.insert(id.to_owned(), hold);
         Ok(())
@@ -156,7 +159,10 @@ impl Model {
         if i128::from(hold.captured()) + units(amount) > BALANCE_MAX {
             return Err("balance_overflow");
         }
-        self.change(id, |hold| (hold.amount, hold.expires_ms) = (amount, expires_ms));
+        self.change(id, |hold| {
+            hold.amount = amount;
+            hold.expires_ms = expires_ms;
+        });
         Ok(())
     }
 
@@ -202,7 +208,8 @@ impl Model {
     /// Changes an open hold, and with it the amount held on its payer.
     fn change(&mut self, id: &str, change: impl FnOnce(&mut Hold)) {
         let hold = self.holds.get_mut(id).expect("an open hold");
-        let (from, before) = (hold.from.clone(), units(hold.amount));
+        let from = hold.from.clone();
+        let before = units(hold.amount);
         change(hold);
         let after = if hold.ended.is_none() { units(hold.amount) } else { 0 };
         self.reserve(&from, after - before);

@@ -99,14 +99,16 @@ impl Model {
 
     /// Starts the block at `height`, and expires the holds that are due.
     pub fn begin(&mut self, height: u64, time_ms: u64) {
-        (self.height, self.time_ms) = (height, time_ms);
+        self.height = height;
+        self.time_ms = time_ms;
         self.expire();
     }
 
     /// Executes a request of the current block. Returns `committed`, or the code of the refusal.
     pub fn execute(&mut self, request: &Request) -> &'static str {
         self.ids.insert(request.id.to_string());
-        (self.effects, self.refused_step) = (Vec::new(), None);
+        self.effects = Vec::new();
+        self.refused_step = None;
         if let Err(refusal) = self.apply(request) {
             return refusal;
         }

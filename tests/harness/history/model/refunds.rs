@@ -70,14 +70,15 @@ impl Model {
             return Err("exceeds_original");
         }
         let legs = parts.iter().rev().filter_map(|part| Some((&*part.to, &*part.from, money(part.moved, part.asset)?)));
-        self.pay(&Vec::from_iter(legs))?;
+        self.pay(&legs.collect::<Vec<_>>())?;
         self.refunded.extend(parts.into_iter().map(|part| (part.key, part.moved)));
         Ok(())
     }
 
     fn refund(&mut self, part: &Part, amount: Money, force: bool) -> Result<(), Refusal> {
         if force { self.force(&part.to, &part.from, amount) } else { self.pay(&[(&part.to, &part.from, amount)]) }?;
-        let (units, is_covered) = (amount.amount.get(), self.capture_of(part).map(|capture| capture.is_covered));
+        let units = amount.amount.get();
+        let is_covered = self.capture_of(part).map(|capture| capture.is_covered);
         if let Some(id) = &part.hold {
             *self.refunded.entry((id.clone(), 0, 0)).or_default() += units;
             let hold = self.holds.get_mut(id).expect("it was captured");
@@ -115,14 +116,17 @@ impl Model {
             return Err("unknown_request");
         }
         let part = |(number, source), from: &str, to: &str, amount: Money| {
-            let (key, from, to) = ((id.to_owned(), number, source), from.to_owned(), to.to_owned());
+            let key = (id.to_owned(), number, source);
+            let from = from.to_owned();
+            let to = to.to_owned();
             Part { key, hold: None, from, to, asset: amount.asset, moved: amount.amount.get() }
         };
         let leg = |number, leg: &Leg| part((number, 0), leg.from.as_str(), leg.to.as_str(), leg.amount);
         // Without an amount: all captures of the hold.
         let captured = |number, hold: &RequestId, moved: Option<u64>| {
             let all = self.hold_part(hold.as_str()).expect("the payment has committed");
-            let (key, moved) = ((id.to_owned(), number, 0), moved.unwrap_or(all.moved));
+            let key = (id.to_owned(), number, 0);
+            let moved = moved.unwrap_or(all.moved);
             Part { key, hold: Some(hold.to_string()), moved, ..all }
         };
         let last = |hold: &RequestId| self.holds[hold.as_str()].captures.last().map(|last| last.moved);
@@ -172,7 +176,9 @@ impl Model {
     /// All captures of a hold.
     fn hold_part(&self, id: &str) -> Result<Part, Refusal> {
         let hold = self.holds.get(id).ok_or("unknown_request")?;
-        let (key, from, to) = ((id.to_owned(), 0, 0), hold.from.clone(), hold.to.clone());
+        let key = (id.to_owned(), 0, 0);
+        let from = hold.from.clone();
+        let to = hold.to.clone();
         Ok(Part { key, hold: Some(id.to_owned()), from, to, asset: hold.amount.asset, moved: hold.captured() })
     }
 }

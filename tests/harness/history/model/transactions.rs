@@ -13,7 +13,8 @@ impl Model {
     }
 
     pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
-        let (mut copy, mut unstated) = (self.excerpt(transaction), Vec::new());
+        let mut copy = self.excerpt(transaction);
+        let mut unstated = Vec::new();
         for (number, step) in (0..).zip(&transaction.steps) {
             let result = copy.step(request, transaction, number, step);
             if let Step::Post { amount: None, .. }
@@ -101,7 +102,8 @@ impl Model {
         let asset = amount.map_or(self.now(to).map_or(Asset::NONE, |payee| payee.asset), |amount| amount.asset);
         let mut taken = 0;
         for (position, source) in (0..).zip(sources) {
-            let (from, is_last) = (source.as_str(), sources.last() == Some(source));
+            let from = source.as_str();
+            let is_last = sources.last() == Some(source);
             let (payer, _) = self.parties(&BTreeMap::new(), from, to, asset)?;
             let available = (payer.balance - self.holds_now(from)).max(0);
             let share = match amount.map(|amount| units(amount) - taken) {

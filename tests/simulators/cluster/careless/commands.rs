@@ -59,8 +59,8 @@ impl World {
         self.run_for(if self.careless.has_cuts { CUT_KNOWN_US } else { delay_us })?;
 
         let commits = self.truly_commits();
-        let members = Vec::from_iter(self.member_machines().map(|machine| machine.id));
-        let dead = Vec::from_iter(self.voters().into_iter().filter(|node| !self.truly_works(*node)));
+        let members: Vec<_> = self.member_machines().map(|machine| machine.id).collect();
+        let dead: Vec<_> = self.voters().into_iter().filter(|node| !self.truly_works(*node)).collect();
         let done = if !dead.is_empty() && self.kernel.rng.chance(450) {
             if self.truly_works(standby) {
                 self.careless.doomed = Some(standby);
@@ -201,7 +201,8 @@ impl World {
     fn console(&mut self) -> Result<Option<NodeId>, Violation> {
         let is_usable = |world: &Self, id: NodeId| world.truly_works(id) && world.is_ready(id);
         self.wait_for(|world| world.member_machines().any(|machine| is_usable(world, machine.id)))?;
-        let usable = Vec::from_iter(self.member_machines().map(|machine| machine.id).filter(|id| is_usable(self, *id)));
+        let usable: Vec<_> =
+            self.member_machines().map(|machine| machine.id).filter(|id| is_usable(self, *id)).collect();
         Ok((!usable.is_empty()).then(|| self.kernel.rng.pick(&usable)))
     }
 

@@ -76,7 +76,7 @@ impl World {
     fn begin_lasting_faults(&mut self, count: u64) -> Result<(), Violation> {
         self.resting = self.kernel.rng.chance(700);
         self.run_for(500_000)?;
-        let members = Vec::from_iter(self.member_machines().map(|machine| machine.id));
+        let members: Vec<_> = self.member_machines().map(|machine| machine.id).collect();
         let voters = self.voters();
         for _ in 0..count {
             let is_voter = self.kernel.rng.chance(500);

@@ -22,7 +22,7 @@ impl World {
         self.pay_through(leader)?;
         self.run_for(due_us - self.kernel.now_us)?;
 
-        let running = Vec::from_iter(self.member_machines().filter(|it| it.runs()).map(|machine| machine.id));
+        let running: Vec<_> = self.member_machines().filter(|it| it.runs()).map(|machine| machine.id).collect();
         let asked = self.kernel.rng.pick(&running);
         let verdict = self.verdict_of(asked)?;
         self.kernel.line(format_args!("{asked:?} says {verdict:?}"));
@@ -33,7 +33,7 @@ impl World {
         }
         let Some(tolerance) = verdict.fault_tolerance else { return Ok(()) };
         // Stopping a voter that has failed already would prove nothing.
-        let mut candidates = Vec::from_iter(voters.into_iter().filter(|node| self.truly_works(*node)));
+        let mut candidates: Vec<_> = voters.into_iter().filter(|node| self.truly_works(*node)).collect();
         let mut stopped = Vec::new();
         while stopped.len() < tolerance && !candidates.is_empty() {
             let node = candidates.swap_remove(self.kernel.rng.below(candidates.len() as u64) as usize);

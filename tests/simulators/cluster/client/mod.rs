@@ -165,13 +165,16 @@ impl World {
         let Some(command) = self.clients[at].command.as_ref().filter(|command| command.number == number) else {
             return Ok(());
         };
-        let (node, copy) = (command.node, self.next_token);
+        let node = command.node;
+        let copy = self.next_token;
         let left_ms = command.deadline_us.saturating_sub(self.kernel.now_us) / 1_000;
         let timeout_ms = Retry::timeout_ms(left_ms / (1 + command.others));
         let together = self.kernel.rng.chance(300);
         if let Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request) = &command.task {
             self.asked.insert(request.encode());
-            self.time_zones.iter_mut().for_each(|zones| zones.note_sent(&request.id, self.blocks.end().height));
+            if let Some(zones) = &mut self.time_zones {
+                zones.note_sent(&request.id, self.blocks.end().height);
+            }
         }
         let request = match &command.task {
             Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request)
@@ -184,7 +187,8 @@ impl World {
                 many::pack(request, old, timeout_ms)
             }
             Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request) => {
-                let (by, request) = (many::by(request), request.encode());
+                let by = many::by(request);
+                let request = request.encode();
                 match self.machine(node).level_max == raftbank_ledger::LEVEL_MAX {
                     true => NodeRequest::Execute { request, by, timeout_ms, is_remainder: false },
                     false => NodeRequest::Write { request, by, timeout_ms },
@@ -315,7 +319,8 @@ impl World {
         command.copy = None;
         let number = command.number;
         if let Task::Read { linearizable, .. } = command.task {
-            let (node, sent_us) = (command.node, command.sent_us);
+            let node = command.node;
+            let sent_us = command.sent_us;
             self.clients[at].command = None;
             if let Some(reply) = heard {
                 self.read_answered(at, node, sent_us, linearizable, reply)?;

@@ -71,7 +71,8 @@ impl World {
             return;
         };
         let fate = if may_be_in_flight || command.retry.is_unknown() { Fate::Unknown } else { Fate::NotExecuted };
-        let (id, known) = (request.id.to_string(), self.kernel.now_us);
+        let id = request.id.to_string();
+        let known = self.kernel.now_us;
         self.history.attempts.push(Attempt { id, sent, known, tries: tries + 1, fate });
     }
 
@@ -175,7 +176,8 @@ impl World {
             return;
         }
         *(if linearizable { &mut self.counts.reads } else { &mut self.counts.local_views }) += 1;
-        let (node, known) = (node.position(), self.kernel.now_us);
+        let node = node.position();
+        let known = self.kernel.now_us;
         self.history.views.push(View { node, sent: sent_us, known, linearizable, height, sight });
     }
 }

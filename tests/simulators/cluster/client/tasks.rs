@@ -46,15 +46,16 @@ impl World {
             let date = self.blocks.recorded.get(&old.id).map_or(old.date, |recorded| recorded.date);
             (Request { date, ..old.clone() }, is_committed(fate))
         };
-        let recorded = Vec::from_iter(client.old.iter().map(as_recorded));
+        let recorded: Vec<_> = client.old.iter().map(as_recorded).collect();
         let old = self.kernel.rng.below(recorded.len().max(1) as u64) as usize;
         let old = recorded.get(old).map(|(old, _)| old);
-        let (rng, prefix) = (&mut self.kernel.rng, format!("c{at}-"));
+        let rng = &mut self.kernel.rng;
+        let prefix = format!("c{at}-");
         let request = if level > LEVEL_MIN {
             let with_refused = rng.chance(100);
             let old = recorded.iter().filter(|(_, is_committed)| with_refused || *is_committed).map(|(old, _)| old);
             let write = if level == WALLET_LEVEL { level3::write } else { level2::write };
-            write(rng, &prefix, number, &Vec::from_iter(old))
+            write(rng, &prefix, number, &old.collect::<Vec<_>>())
         } else {
             requests::write(rng, &prefix, number, old)
         };

@@ -35,7 +35,8 @@ impl World {
     /// Begins a few contests within a round trip, and schedules the next such burst.
     pub(in crate::simulators::cluster) fn burst(&mut self) {
         if self.faults.is_some() {
-            let (pause_us, count) = (self.kernel.rng.range(60_000, 200_000), self.kernel.rng.range(2, 4));
+            let pause_us = self.kernel.rng.range(60_000, 200_000);
+            let count = self.kernel.rng.range(2, 4);
             self.later(pause_us, Event::Burst);
             self.schedule_contests(count);
         }
@@ -44,7 +45,9 @@ impl World {
     /// Schedules contests so that each begins while the previous one is in flight.
     pub(super) fn schedule_contests(&mut self, count: u64) {
         let Some(directed) = self.directed else { return };
-        (0..count).for_each(|number| self.later(number * directed.delay_us * 2 / 3, Event::Contest));
+        for number in 0..count {
+            self.later(number * directed.delay_us * 2 / 3, Event::Contest);
+        }
     }
 
     /// Begins a contest at the leader.
@@ -85,7 +88,8 @@ impl World {
     pub(in crate::simulators::cluster) fn count_retries(&mut self, node: NodeId, writes: &Writes) {
         let Some(leader) = self.leader().filter(|leader| self.has_pipeline(*leader)) else { return };
         let Some(process) = &self.machine(leader).process else { return };
-        let (term, applied) = (process.node.role().2, process.node.applied());
+        let term = process.node.role().2;
+        let applied = process.node.applied();
         for (_, proposal) in self.blocks.proposed.range_mut((term, applied + 1)..(term + 1, 0)) {
             for (id, digest) in writes {
                 let Some(entry) = proposal.block.entries.iter().find(|entry| entry.request.id == *id) else { continue };

@@ -34,13 +34,16 @@ impl World {
         record: &Record,
         applied: Index,
     ) -> Result<(), Violation> {
-        let (Record { term, index, .. }, Some(entry)) = (record, &record.entry) else { return Ok(()) };
+        let Record { term, index, .. } = record;
+        let Some(entry) = &record.entry else { return Ok(()) };
         let block = Block::decode(entry).map_err(|error| Violation(format!("{node:?} writes no block: {error}")))?;
         let Some(committed) = self.blocks.at(applied) else { violated!("{node:?} has applied uncommitted {applied}") };
-        let ahead = Vec::from_iter(self.blocks.in_flight(*term, applied));
-        let (hash, depth) = (block.hash(), ahead.len() + 1);
+        let ahead: Vec<_> = self.blocks.in_flight(*term, applied).collect();
+        let hash = block.hash();
+        let depth = ahead.len() + 1;
         let proposal = Proposal { block, hash, bytes: entry.len(), depth, is_retried: false };
-        let (bounds, header) = (self.spec.bounds, &proposal.block.header);
+        let bounds = self.spec.bounds;
+        let header = &proposal.block.header;
         let bytes: usize = ahead.iter().map(|parent| parent.bytes).sum();
         let fault = match ahead.last() {
             parent if header.previous != parent.map_or(committed.hash, |parent| parent.hash) => {
@@ -93,10 +96,12 @@ impl World {
 fn refused_because_of(parents: &[&Proposal], block: &Block) -> u64 {
     let opens = |block: &Block, outcome: Outcome| {
         let entries = block.entries.iter().filter(|entry| entry.outcome == outcome);
-        Vec::from_iter(entries.filter_map(|entry| match &entry.request.operation {
-            Operation::Open { account, .. } => Some(account.clone()),
-            _ => None,
-        }))
+        entries
+            .filter_map(|entry| match &entry.request.operation {
+                Operation::Open { account, .. } => Some(account.clone()),
+                _ => None,
+            })
+            .collect::<Vec<_>>()
     };
     let mut refused = opens(block, Outcome::Refused(Refusal::AccountExists));
     refused.retain(|account| parents.iter().any(|parent| opens(&parent.block, Outcome::Committed).contains(account)));

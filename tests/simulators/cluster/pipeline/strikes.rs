@@ -69,7 +69,8 @@ impl World {
             let witness = *node;
             self.kernel.links.only(|a, b| [a, b] == [leader, witness] || [b, a] == [leader, witness]);
         }
-        let (rng, now_us) = (&mut self.kernel.rng, self.kernel.now_us);
+        let rng = &mut self.kernel.rng;
+        let now_us = self.kernel.now_us;
         let raises_level = proposal.block.entries.iter().any(|entry| entry.raised_level().is_some());
         let strike = if raises_level && self.counts.level_records_struck == 0 && rng.chance(800) {
             self.counts.level_records_struck += 1;
@@ -97,12 +98,16 @@ impl World {
         }
         self.kernel.line(format_args!("STRIKE {strike:?} {leader:?}"));
         let voters = self.observer.members.voters().map(|(number, _)| NodeId(number));
-        let followers = Vec::from_iter(voters.filter(|id| *id != leader && self.ids().contains(id)));
+        let followers: Vec<_> = voters.filter(|id| *id != leader && self.ids().contains(id)).collect();
         let follower = if followers.is_empty() { leader } else { self.kernel.rng.pick(&followers) };
         let has_pipeline = u64::from(self.has_pipeline(leader));
         match strike {
             Strike::PowerCut => self.power_cut_for(leader, lasts_us),
-            Strike::PowerCutAll => self.ids().into_iter().for_each(|node| self.power_cut_for(node, lasts_us / 4)),
+            Strike::PowerCutAll => {
+                for node in self.ids() {
+                    self.power_cut_for(node, lasts_us / 4);
+                }
+            }
             Strike::Kill => self.kill_for(leader, lasts_us),
             Strike::Terminate => {
                 self.counts.pipelines_handed_over += has_pipeline;

@@ -80,7 +80,8 @@ impl Forecast {
         let node = self.node.clone();
         concurrently(requests, move |request| try_one(node.clone(), request, height_min)).await.unwrap_or_else(|why| {
             self.height_min = None;
-            let (line, cause) = (first.line, why.message);
+            let line = first.line;
+            let cause = why.message;
             note(&format!("warning: from line {line} on, only the accounts' names and assets are checked: {cause}"));
             Vec::new()
         })

@@ -15,7 +15,8 @@ where
     T: Send + 'static,
     F: Future<Output = Result<T, ApiError>> + Send + 'static,
 {
-    let (mut responses, mut calls) = (Vec::with_capacity(items.len()), JoinSet::new());
+    let mut responses = Vec::with_capacity(items.len());
+    let mut calls = JoinSet::new();
     let mut items = items.into_iter().enumerate();
     loop {
         while calls.len() < IN_FLIGHT_MAX
@@ -46,7 +47,8 @@ pub async fn locate<K: Copy + Send + 'static>(
     id: impl Fn(K) -> String,
 ) -> Result<Vec<Located<K>>, Failure> {
     let find = |key| {
-        let (node, id) = (node.clone(), id(key));
+        let node = node.clone();
+        let id = id(key);
         async move {
             // An id that is too long cannot have been recorded.
             if RequestId::parse(&id).is_err() {

@@ -40,12 +40,16 @@ pub async fn run(
     metadata: &Metadata,
 ) -> Result<(), Failure> {
     let file = PaymentFile::read(files::open(path)?, &SCHEMA, args, prefix)?;
-    file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    for warning in &file.warnings {
+        note(&format!("warning: {warning}"));
+    }
     // Report an unreachable node once, not for each row.
     context.node.connect().await?;
     let mut priced = Priced::new(file, &context.node).await?;
     // Payments go on even if this program does not know the ledger's zone, and each row reports its own failure.
-    context.node.calendar().await.iter().for_each(crate::caveats::of_calendar);
+    if let Ok(calendar) = context.node.calendar().await {
+        crate::caveats::of_calendar(&calendar);
+    }
     priced.ambiguities.confirm(path, args.dry_run)?;
     if !args.allows(Allow::RepaddedIds) {
         padding::check(&context.node, &mut priced).await?;

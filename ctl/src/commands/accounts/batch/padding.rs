@@ -37,7 +37,9 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
     if widths.is_empty() {
         return Ok(());
     }
-    let (mut rows, mut done, mut show) = (numbered(priced)?, 0, progress("ids looked up"));
+    let mut rows = numbered(priced)?;
+    let mut done = 0;
+    let mut show = progress("ids looked up");
     loop {
         let chunk: Vec<_> = rows.by_ref().take(CHUNK_ROWS).collect::<Result<_, _>>()?;
         if chunk.is_empty() {
@@ -52,7 +54,8 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
 async fn check_rows(node: &NodeClient, rows: &[(u64, Request)], widths: &BTreeSet<usize>) -> Result<(), Failure> {
     let mut paid = BTreeSet::new();
     lookups::entries(node, twins(node, rows, widths).await?, |(at, width), entry, has_local_date| {
-        let (request, twin) = (&rows[at].1, &entry.request);
+        let request = &rows[at].1;
+        let twin = &entry.request;
         let is_same_day = twin.date == request.date || has_local_date && request.date.is_none();
         if entry.outcome == Outcome::Committed && twin.operation == request.operation && is_same_day {
             paid.insert((at, width));
@@ -66,7 +69,8 @@ async fn check_rows(node: &NodeClient, rows: &[(u64, Request)], widths: &BTreeSe
     }
     let Some((at, width)) = paid.first() else { return Ok(()) };
     let (line, request) = &rows[*at];
-    let (id, twin) = (&request.id, padded(request, *width));
+    let id = &request.id;
+    let twin = padded(request, *width);
     let message = format!("this payment was already made under the id {twin}, and {id} differs only in leading zeros");
     let hint = "restore the ids, which a spreadsheet may have changed; if it is another payment: --allow repadded-ids";
     Err(at_line(*line, Failure::new(FailKind::Refused, "id_reused", message).hint(hint)))
@@ -80,7 +84,8 @@ async fn twins(
 ) -> Result<Vec<lookups::Located<(usize, usize)>>, Failure> {
     let mut keys = Vec::new();
     for (at, (_, request)) in rows.iter().enumerate() {
-        let (own, unpadded) = (request.id.as_str().len(), padded(request, 0).len());
+        let own = request.id.as_str().len();
+        let unpadded = padded(request, 0).len();
         let is_other =
             |width: &&usize| if **width == 0 { unpadded != own } else { **width > unpadded && **width != own };
         keys.extend(widths.iter().filter(is_other).map(|width| (at, *width)));

@@ -58,11 +58,13 @@ pub async fn recorded_lines(
 
 impl<'a> Claims<'a> {
     fn of(priced: &mut Priced, prefix: &'a str, metadata: &Metadata) -> Result<Self, Failure> {
-        let (mut all, mut has_own_ids) = (Vec::with_capacity(priced.file.row_count()), false);
+        let mut all = Vec::with_capacity(priced.file.row_count());
+        let mut has_own_ids = false;
         for row in priced.rows()? {
             let (row, amount) = row?;
             has_own_ids |= row.has_own_id;
-            let (line, request) = (row.line, transfer(row, amount, metadata)?);
+            let line = row.line;
+            let request = transfer(row, amount, metadata)?;
             // An id cell may spell out PREFIX:LINE, which lets a recorded row move.
             let digits = request.id.as_str().strip_prefix(prefix).and_then(|rest| rest.strip_prefix(':'));
             if let Some(number) =
@@ -76,7 +78,8 @@ impl<'a> Claims<'a> {
     }
 
     async fn compare(&self, node: &NodeClient) -> Result<Vec<u64>, Failure> {
-        let (mut lines, mut show) = (Vec::new(), progress("ids looked up"));
+        let mut lines = Vec::new();
+        let mut show = progress("ids looked up");
         for first in (1..=self.last_number).step_by(CHUNK_IDS as usize) {
             let last = self.last_number.min(first + CHUNK_IDS - 1);
             let id = |number| format!("{}:{number}", self.prefix);
@@ -111,7 +114,8 @@ impl<'a> Claims<'a> {
             None if !was_paid && self.has_own_ids => return Ok(None),
             None => (number, "no row has that id any more"),
         };
-        let (id, prefix) = (&entry.request.id, self.prefix);
+        let id = &entry.request.id;
+        let prefix = self.prefix;
         let what = match &entry.request.operation {
             Operation::Transfer { from, to, amount, .. } => format!("{from} -> {to} {amount}"),
             other => crate::output::describe::verb(other.verb()).to_owned(),

@@ -119,7 +119,7 @@ impl Tally {
             text += &format!("\ninterrupted with {} not sent", counted(unsent, "row"));
         }
         if self.is_incomplete() || refused + failed > 0 {
-            let paid = Vec::from_iter(self.paid.iter().map(|(asset, sum)| asset.tell(*sum))).join(" and ");
+            let paid = self.paid.iter().map(|(asset, sum)| asset.tell(*sum)).collect::<Vec<_>>().join(" and ");
             text += &format!("\nconfirmed as paid so far: {paid}, of {}", self.total);
         }
         if self.has_reused_id {

@@ -209,7 +209,9 @@ impl Shell {
     fn begin(&mut self, text: &str, effect: CommandEffect, work: impl Future<Output = ()> + Send + 'static) {
         self.just_started = true;
         let is_labelled = !self.in_flight.is_empty();
-        self.in_flight.iter_mut().for_each(|command| command.is_labelled = true);
+        for command in &mut self.in_flight {
+            command.is_labelled = true;
+        }
         self.in_flight.push_back(InFlight {
             text: text.to_owned(),
             effect,
@@ -379,7 +381,10 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
         return serde_json::from_str(text)
             .map_err(|_| "a line that starts with [ must be a JSON array of strings".to_owned());
     }
-    let (mut words, mut word, mut quote, mut started) = (Vec::new(), String::new(), None, false);
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut quote = None;
+    let mut started = false;
     for c in text.chars() {
         match quote {
             Some(end) if c == end => quote = None,
@@ -419,19 +424,21 @@ mod tests {
     #[test]
     fn only_independent_commands_are_pipelined() {
         let commute = |first, second| {
-            let (first, second) = (effect(first).expect(first), effect(second).expect(second));
+            let first = effect(first).expect(first);
+            let second = effect(second).expect(second);
             assert_eq!(first.commutes_with(&second), second.commutes_with(&first));
             second.commutes_with(&first)
         };
-        assert!(commute("transfer a b 1", "transfer a b 1") && commute("transfer a b 1", "transfer c b 1"));
-        assert!(
-            commute("credit a 1", "credit a 1")
-                && commute("debit a 1", "credit b 1")
-                && commute("balance a", "accounts")
-        );
+        assert!(commute("transfer a b 1", "transfer a b 1"));
+        assert!(commute("transfer a b 1", "transfer c b 1"));
+        assert!(commute("credit a 1", "credit a 1"));
+        assert!(commute("debit a 1", "credit b 1"));
+        assert!(commute("balance a", "accounts"));
         assert!(!commute("credit a 1", "debit a 1"), "the deposit must come first");
-        assert!(!commute("deposit a 1", "hold a b 1") && !commute("hold a b 1", "balance a"));
-        assert!(!commute("transfer a b 1", "transfer b c 1") && !commute("transfer a b 1", "balance c"));
+        assert!(!commute("deposit a 1", "hold a b 1"));
+        assert!(!commute("hold a b 1", "balance a"));
+        assert!(!commute("transfer a b 1", "transfer b c 1"));
+        assert!(!commute("transfer a b 1", "balance c"));
         for line in ["open a", "transfer --batch f", "balance a --at 1", "status", "partition heal", "put k v"] {
             assert_eq!(effect(line), None, "{line}");
         }

@@ -56,7 +56,7 @@ fn looks_like_a_verb(word: &str) -> bool {
     if !word.bytes().all(|byte| byte.is_ascii_lowercase()) || word.ends_with("ed") {
         return false;
     }
-    let sorted = |word: &str| BinaryHeap::from_iter(word.bytes()).into_sorted_vec();
+    let sorted = |word: &str| word.bytes().collect::<BinaryHeap<_>>().into_sorted_vec();
     let is_typo = |verb: &str| {
         let typos_max = match verb {
             "verify" => 2,
@@ -72,7 +72,8 @@ fn looks_like_a_verb(word: &str) -> bool {
 /// Whether at most `most` added, dropped, changed or swapped letters turn `a` into `b`.
 fn typos(a: &[u8], b: &[u8], most: usize) -> bool {
     let same = a.iter().zip(b).take_while(|(a, b)| a == b).count();
-    let (a, b) = (&a[same..], &b[same..]);
+    let a = &a[same..];
+    let b = &b[same..];
     let skip = |i: usize, j: usize| a.get(i..).zip(b.get(j..)).is_some_and(|(a, b)| typos(a, b, most - 1));
     let is_swap = matches!((a, b), ([x, y, ..], [v, w, ..]) if (x, y) == (w, v));
     a == b || most > 0 && (skip(1, 0) || skip(0, 1) || skip(1, 1) || is_swap && skip(2, 2))

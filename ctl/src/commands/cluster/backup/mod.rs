@@ -118,8 +118,10 @@ fn with_ownership_repair(mut failure: Failure, dir: &Path) -> Failure {
         && dir.metadata().is_ok_and(|metadata| metadata.uid() == user)
         && let Some(found) = parents().flat_map(increments).find(|path| path != dir && is_foreign(path))
     {
-        let (user, dir) = (users::user(user), dir.join(""));
-        let (found, dir) = (found.display(), dir.display());
+        let user = users::user(user);
+        let dir = dir.join("");
+        let found = found.display();
+        let dir = dir.display();
         failure.message += &format!("; {found} belongs to another user. As root, run `chown -R {user} {dir}`");
     }
     failure

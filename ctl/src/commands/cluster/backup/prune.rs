@@ -22,9 +22,9 @@ pub fn run(out: Out, dir: &Path, keep: NonZeroUsize) -> Result<(), Failure> {
     let surplus = raftbank_backup::surplus(dir, keep)?;
     let pruned = raftbank_backup::prune(dir, &surplus, move |reached| progress(reached, height)).map_err(explain)?;
     let kept = raftbank_backup::backups(dir)?.len();
-    let names = Vec::from_iter(pruned.iter().map(|dir| dir.to_string_lossy()));
+    let names: Vec<_> = pruned.iter().map(|dir| dir.to_string_lossy()).collect();
     out.result(json!({ "pruned": names, "kept": kept }), || {
-        let mut lines = Vec::from_iter(pruned.iter().map(|dir| deleted(dir)));
+        let mut lines: Vec<_> = pruned.iter().map(|dir| deleted(dir)).collect();
         lines.push(format!("kept {}", counted(kept, "backup")));
         if kept > keep.get() {
             lines.push(

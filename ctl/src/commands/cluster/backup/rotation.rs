@@ -112,7 +112,8 @@ impl Rotation {
         height: u64,
         reserve: u64,
     ) -> Result<Option<Reason>, Failure> {
-        let (tip, name) = (backup.last().tip(), backup.dir().display());
+        let tip = backup.last().tip();
+        let name = backup.dir().display();
         if tip.height > height || node.block(tip.height).await?.hash() != tip.hash {
             let why = format!("the chain was rolled back or rewritten, and lacks block {} of {name}", tip.height);
             return Ok(Some(Reason::Fault(why)));

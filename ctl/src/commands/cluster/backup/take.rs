@@ -180,7 +180,8 @@ async fn signed(
         keys = all_keys(node, writer).await?;
     }
     // The blocks are a hash chain, so the last one stands for all.
-    let (head, tip) = (&checkpoint.head, writer.tip().expect("the blocks are written"));
+    let head = &checkpoint.head;
+    let tip = writer.tip().expect("the blocks are written");
     if head.size == tip.height + 1 {
         let proof = node.inclusion(tip.height, head.size).await?;
         if merkle::root_by_inclusion(merkle::leaf_hash(&tip.hash.0), tip.height, head.size, &proof) != Ok(head.root) {

@@ -15,7 +15,8 @@ use crate::output::{note, progress};
 pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: bool) -> Result<(), Failure> {
     let trusted = keys.map(files::keys).transpose()?;
     let checked = Backup::open(dir).and_then(|backup| {
-        let (height, mut progress) = (backup.last().manifest.height, progress("blocks"));
+        let height = backup.last().manifest.height;
+        let mut progress = progress("blocks");
         let verified = backup.verify(trusted.as_ref(), move |block| progress(block.header.height, height))?;
         Ok((backup, verified))
     });
@@ -32,10 +33,13 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
         }
     }
     let (backup, verified) = checked?;
-    let (last, increments) = (backup.last(), backup.increments());
+    let last = backup.last();
+    let increments = backup.increments();
     let manifest = &last.manifest;
-    let (size, count) = (backup.bytes(), raftbank_backup::backups(dir)?.len());
-    let (time_ms, signed_height) = (verified.intact.map_or(0, |it| it.time_ms), verified.signed.map(|it| it.height));
+    let size = backup.bytes();
+    let count = raftbank_backup::backups(dir)?.len();
+    let time_ms = verified.intact.map_or(0, |it| it.time_ms);
+    let signed_height = verified.signed.map(|it| it.height);
     let signers: Vec<&str> = verified.signers.iter().map(|name| signer(name)).collect();
     let object = json!({
         "ok": true, "cluster": manifest.cluster.to_string(), "height": manifest.height, "head": manifest.head.to_string(),

@@ -202,7 +202,8 @@ fn environment(view: &HostView) -> String {
 /// Lists the names, sizes, modes and owners in a directory, but no contents.
 fn listing(dir: &Path) -> Result<String, String> {
     // Breadth first, so that the many files of sealed ranges and index segments do not crowd out the rest.
-    let (mut rows, mut queue) = (BTreeMap::new(), VecDeque::from([(PathBuf::from("."), DEPTH_MAX)]));
+    let mut rows = BTreeMap::new();
+    let mut queue = VecDeque::from([(PathBuf::from("."), DEPTH_MAX)]);
     while let Some((shown, depth)) = queue.pop_front() {
         let entries = match fs::read_dir(dir.join(&shown)) {
             Ok(entries) => entries,
@@ -210,7 +211,7 @@ fn listing(dir: &Path) -> Result<String, String> {
             // The mode in the listing explains an unreadable subdirectory.
             Err(_) => continue,
         };
-        let mut entries = Vec::from_iter(entries.map_while(Result::ok).take(ENTRIES_MAX - rows.len()));
+        let mut entries: Vec<_> = entries.map_while(Result::ok).take(ENTRIES_MAX - rows.len()).collect();
         // The active range first: `sled` sorts behind `index` and `ranges`.
         entries.sort_by_key(|entry| Reverse(entry.file_name()));
         for entry in entries {
@@ -224,7 +225,9 @@ fn listing(dir: &Path) -> Result<String, String> {
     }
     let mut text = String::new();
     for (path, meta) in &rows {
-        let (mode, owner, group) = (meta.mode() & 0o7777, users::user(meta.uid()), users::group(meta.gid()));
+        let mode = meta.mode() & 0o7777;
+        let owner = users::user(meta.uid());
+        let group = users::group(meta.gid());
         let kind = if meta.is_dir() { "d" } else { "-" };
         let _ = writeln!(text, "{kind} {mode:04o} {owner}:{group} {:>12} {}", meta.len(), path.display());
     }
@@ -269,7 +272,9 @@ async fn of_unit(unit: &str, limit: Duration) -> [BundleFile; 2] {
 
 /// Selects info and above, so that debug lines cannot crowd out the others.
 fn journal_arguments(unit: &str) -> [&str; 13] {
-    let (levels, lines, fields) = ("info", JOURNAL_LINES, FIELDS);
+    let levels = "info";
+    let lines = JOURNAL_LINES;
+    let fields = FIELDS;
     ["-u", unit, "-p", levels, "-n", lines, "-r", "-q", "--no-pager", "-o", "json", "--output-fields", fields]
 }
 
@@ -287,7 +292,8 @@ fn entry(line: &str) -> Option<String> {
     let entry: Value = serde_json::from_str(line).ok()?;
     let text = |key: &str| entry.get(key).and_then(Value::as_str);
     // journalctl encodes a binary or oversized message as another JSON type.
-    let (message, priority) = (text("MESSAGE")?, text("PRIORITY").unwrap_or("6"));
+    let message = text("MESSAGE")?;
+    let priority = text("PRIORITY").unwrap_or("6");
     // The daemons set a priority on each line and mark its private parts. Raw output has the priority info, and only a
     // panic's location is kept from it.
     let is_plain = text("_TRANSPORT") == Some("stdout") && priority == "6";
@@ -295,7 +301,8 @@ fn entry(line: &str) -> Option<String> {
         return None;
     }
     let time = utc_millis(text("__REALTIME_TIMESTAMP")?.parse::<u64>().ok()? / 1_000);
-    let (who, pid) = (text("SYSLOG_IDENTIFIER").unwrap_or("?"), text("_PID").unwrap_or("?"));
+    let who = text("SYSLOG_IDENTIFIER").unwrap_or("?");
+    let pid = text("_PID").unwrap_or("?");
     Some(format!("{time} {who}[{pid}] <{priority}>: {}\n", message.replace('\n', "\\n")))
 }
 
@@ -368,10 +375,8 @@ mod tests {
         let text = "name = \"b4nk\"\nsalt = \"s4lt\"\n[members]\nn1 = \"c0ffee\"\n[[accounts]]\nname = \"alice\"\nbalance = 77\n\
                     [[transfers]]\nfrom = \"alice\"\nto = \"bob\"\namount = 13\nmemo = \"m3mo\"\n";
         let shown = public_genesis(&text.parse().expect("toml"));
-        assert!(
-            shown.contains("name = \"b4nk\"\nmembers = { n1 = \"c0ffee\" }") && shown.contains("accounts: 1"),
-            "{shown}"
-        );
+        assert!(shown.contains("name = \"b4nk\"\nmembers = { n1 = \"c0ffee\" }"), "{shown}");
+        assert!(shown.contains("accounts: 1"), "{shown}");
         for secret in ["s4lt", "alice", "77", "13", "m3mo"] {
             assert!(!shown.contains(secret), "{secret}: {shown}");
         }
@@ -383,7 +388,9 @@ mod tests {
         std::fs::create_dir(dir.path().join("sled")).expect("created");
         std::fs::write(dir.path().join("sled/db"), "s3cret").expect("written");
         let text = listing(dir.path()).expect("listed");
-        assert!(text.contains("./sled/db") && text.contains(" 6 ") && !text.contains("s3cret"), "{text}");
+        assert!(text.contains("./sled/db"), "{text}");
+        assert!(text.contains(" 6 "), "{text}");
+        assert!(!text.contains("s3cret"), "{text}");
         assert!(listing(&dir.path().join("missing")).is_err());
     }
 
@@ -394,7 +401,8 @@ mod tests {
             std::fs::create_dir_all(dir.path().join(name)).expect("created");
         }
         let text = listing(dir.path()).expect("a listing");
-        assert!(text.contains("./sled/blobs") && text.ends_with("entries)\n"), "{text}");
+        assert!(text.contains("./sled/blobs"), "{text}");
+        assert!(text.ends_with("entries)\n"), "{text}");
         assert_eq!(text.lines().count(), super::ENTRIES_MAX + 1);
     }
 }

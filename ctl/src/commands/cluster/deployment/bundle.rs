@@ -199,7 +199,8 @@ impl Bundle {
 
     /// Fails unless the bundle may be installed at this Unix time.
     pub fn check_time(&self, now: Duration) -> Result<(), Failure> {
-        let (now_s, clock) = (now.as_secs(), rfc3339(now.as_secs()));
+        let now_s = now.as_secs();
+        let clock = rfc3339(now.as_secs());
         if now_s >= self.expires_s {
             let message = format!("the bundle expired at {}; this machine's clock says {clock}", self.expires());
             return Err(Failure { next: self.renewal(), ..Failure::usage("bundle_expired", message) });
@@ -304,10 +305,12 @@ pub mod tests {
 
     /// The bundle of n2, the only member of its cluster, on a machine that runs the relay.
     pub fn sample() -> Bundle {
-        let (member, key) = ("n2=10.0.0.12".parse::<Placement>().expect("valid"), new_key());
+        let member = "n2=10.0.0.12".parse::<Placement>().expect("valid");
+        let key = new_key();
         let public = MemberKey(key.verifier().public());
         let genesis = format!("name = \"t\"\nsalt = \"s\"\ntime_ms = 1\n[members]\nn2 = \"{public}\"\n");
-        let (relays, lifetime) = ([member.address.clone()], Lifetime { expires_in: 3 * DAY });
+        let relays = [member.address.clone()];
+        let lifetime = Lifetime { expires_in: 3 * DAY };
         Bundle::new(&member, &key, &relays, &"5a".repeat(32), &Origin::Genesis(genesis), lifetime)
     }
 
@@ -350,7 +353,8 @@ pub mod tests {
     #[test]
     fn is_valid_until_it_expires_and_not_on_a_clock_that_is_far_behind() {
         let bundle = sample();
-        let (created, second) = (Duration::from_secs(bundle.created_s), Duration::from_secs(1));
+        let created = Duration::from_secs(bundle.created_s);
+        let second = Duration::from_secs(1);
         let code = |now| bundle.check_time(now).err().map(|failure| failure.code);
         assert_eq!([code(created - 60 * second), code(created + 3 * DAY - second)], [None, None]);
         assert_eq!(code(created + 3 * DAY).as_deref(), Some("bundle_expired"));

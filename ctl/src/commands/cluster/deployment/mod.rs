@@ -70,7 +70,8 @@ pub async fn run(context: &Context, args: ClusterArgs) -> Result<(), Failure> {
 /// Formats the steps that follow a command.
 fn next_steps(steps: &[String]) -> String {
     // A step's further lines are commands.
-    let indented = |step: &str| Vec::from_iter(step.split('\n').map(raftbank_client::text::visible)).join("\n      ");
+    let indented =
+        |step: &str| step.split('\n').map(raftbank_client::text::visible).collect::<Vec<_>>().join("\n      ");
     let lines = steps.iter().map(|step| format!("\n  - {}", indented(step)));
     format!("Next:{}", lines.collect::<String>())
 }

@@ -74,8 +74,11 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     let _ = fs::set_permissions(&keys_path, Permissions::from_mode(0o644));
 
     caveats::of_ledger(&args.assets, args.time_zone.as_deref());
-    warnings(args).iter().for_each(|warning| note(&format!("warning: {warning}")));
-    let (dir, expires) = (args.dir.display(), bundles[0].expires());
+    for warning in &warnings(args) {
+        note(&format!("warning: {warning}"));
+    }
+    let dir = args.dir.display();
+    let expires = bundles[0].expires();
     let mut next = vec![
         "copy each bundle to its machine, and run there as root: bankctl cluster install NAME.bundle".to_owned(),
         format!("delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"),
@@ -88,7 +91,8 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
         next.insert(0, format!("make sure that every member can reach the relays by TCP: {}", relays.join(", ")));
     }
     let member = |bundle: &Bundle| {
-        let (file, relay) = (path(bundle).display().to_string(), bundle.runs_relay());
+        let file = path(bundle).display().to_string();
+        let relay = bundle.runs_relay();
         json!({ "id": bundle.node, "address": bundle.address, "relay": relay, "bundle": file })
     };
     let object = json!({
@@ -143,7 +147,8 @@ fn define(args: &NewArgs) -> Result<Definition, Failure> {
     let relay_count = if args.is_one_machine() { 1 } else { placement::wanted(args.members.len()) };
     let relay_hosts = args.members.iter().take(relay_count);
     let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
-    let (secret, origin) = (Secret::new(rand::random()).to_text(), Origin::Genesis(text));
+    let secret = Secret::new(rand::random()).to_text();
+    let origin = Origin::Genesis(text);
     let bundle = |(member, key): (&Placement, _)| {
         // Whichever bundle is installed first sets up the shared relay.
         let address = if args.is_one_machine() { &relays[0] } else { &member.address };
@@ -184,7 +189,8 @@ fn check(args: &NewArgs) -> Result<(), Failure> {
 }
 
 fn warnings(args: &NewArgs) -> Vec<String> {
-    let (count, mut warnings) = (args.members.len(), Vec::new());
+    let count = args.members.len();
+    let mut warnings = Vec::new();
     if count.is_multiple_of(2) {
         warnings.push(format!(
             "{count} is an even number of members, which tolerates no more failures than {}; an odd number is better",
@@ -213,7 +219,9 @@ fn genesis_file(args: &NewArgs, keys: &[SignerKey]) -> String {
     let dir = std::path::absolute(&args.dir).unwrap_or_default();
     let name = dir.file_name().and_then(|name| name.to_str()).filter(|name| name.len() <= NAME_BYTES_MAX);
     let name = toml::Value::from(name.unwrap_or("raftbank"));
-    let (salt, engine, time_ms) = (rand::random::<u128>(), args.engine, now_ms());
+    let salt = rand::random::<u128>();
+    let engine = args.engine;
+    let time_ms = now_ms();
     let member = |(member, key): (&Placement, &SignerKey)| {
         format!("\"{}\" = \"{}\"\n", member.name, MemberKey(key.verifier().public()))
     };
@@ -252,7 +260,11 @@ fn write_all(dir: &Path, files: &[(PathBuf, String)]) -> Result<(), Failure> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(|error| unwritable(dir, &error))?;
     let reserved: Vec<NewFile<'_>> = files.iter().map(|(path, _)| NewFile::reserve(path)).collect::<Result<_, _>>()?;
     for (index, (file, (_, text))) in reserved.into_iter().zip(files).enumerate() {
-        file.write(text).inspect_err(|_| files[..index].iter().for_each(|(path, _)| drop(fs::remove_file(path))))?;
+        file.write(text).inspect_err(|_| {
+            for (path, _) in &files[..index] {
+                drop(fs::remove_file(path));
+            }
+        })?;
     }
     Ok(())
 }

@@ -164,7 +164,9 @@ impl Branch {
     }
 
     pub fn push(&mut self, SideBlock { block, committed }: &SideBlock, books: &Books) -> io::Result<()> {
-        block.entries.iter().for_each(|entry| self.requests.add(entry, books));
+        for entry in &block.entries {
+            self.requests.add(entry, books);
+        }
         self.blocks += 1;
         let bytes = block.encode();
         self.spool.write_all(&[u8::from(*committed)])?;

@@ -76,7 +76,8 @@ pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
     let mut branches = [Branch::new(), Branch::new()];
     let bar = waiting();
     loop {
-        let (left, right) = (sides[0].next().await?, sides[1].next().await?);
+        let left = sides[0].next().await?;
+        let right = sides[1].next().await?;
         if left.is_none() && right.is_none() {
             break;
         }
@@ -124,7 +125,8 @@ struct FirstDifference {
 }
 
 fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifference {
-    let (a, b) = (&left.block.header, &right.block.header);
+    let a = &left.block.header;
+    let b = &right.block.header;
     let fields = [
         ("height", a.height != b.height),
         ("version", a.version != b.version),
@@ -186,7 +188,8 @@ impl DiffReport<'_> {
 
     fn json(&self) -> Value {
         let side = |at: usize| {
-            let (totals, diagnostics) = (&self.side_totals[at], &self.diagnostics[at]);
+            let totals = &self.side_totals[at];
+            let diagnostics = &self.diagnostics[at];
             json!({
                 "name": self.names[at], "blocks": totals.blocks, "uncommitted": totals.uncommitted,
                 "stopped": diagnostics.stopped, "damage": diagnostics.damage, "broken": totals.broken,

@@ -82,7 +82,7 @@ fn row_json(
     entry: &Entry,
     conflicts: &Conflicts<'_>,
 ) -> Value {
-    let list = |ids: &BTreeSet<&RequestId>| Value::from_iter(ids.iter().map(|id| id.as_str()));
+    let list = |ids: &BTreeSet<&RequestId>| ids.iter().map(|id| id.as_str()).collect::<Value>();
     json!({
         "side": side, "height": block.header.height, "time_ms": block.header.time_ms, "committed": committed,
         "id_used_on_other_side": conflicts.is_id_used, "ambiguous_targets": list(&conflicts.ambiguous_targets),

@@ -60,7 +60,8 @@ fn names_the_account_that_was_corrupted_in_memory() {
     assert_eq!((difference.height, &difference.fields[..]), (1, &["state root"][..]));
     assert_eq!(difference.suspects[0], None);
     let suspect = difference.suspects[1].as_ref().unwrap();
-    assert!(suspect.contains("account alice with 1048676") && suspect.contains("give 100"), "{suspect}");
+    assert!(suspect.contains("account alice with 1048676"), "{suspect}");
+    assert!(suspect.contains("give 100"), "{suspect}");
     state.corrupt_balance_for_tests(&account("alice"), 12_345);
     let suspect = compare(&before, &item(&good), &item(&next(&state, 5))).suspects[1].clone().unwrap();
     assert!(suspect.contains("no single flipped bit"), "{suspect}");

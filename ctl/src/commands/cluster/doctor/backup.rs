@@ -48,7 +48,8 @@ pub async fn check_verification(view: &HostView, now_ms: u64) -> Option<Finding>
 }
 
 fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> Option<Finding> {
-    let (check, ago) = (VERIFICATION_CHECK, age(last.time_ms, now_ms));
+    let check = VERIFICATION_CHECK;
+    let ago = age(last.time_ms, now_ms);
     let age_max_ms = if last.passed.is_some() { VERIFICATION_AGE_MAX_MS } else { AGE_MAX_MS };
     let is_old = now_ms.saturating_sub(last.time_ms) > age_max_ms;
     let overdue = |why: String| {

@@ -16,7 +16,7 @@ const DEFAULT_DIR: &str = "/var/backups/raftbank";
 
 /// The timer's directory, and the default one, which keeps its backups when the setting changes.
 pub fn directories() -> Vec<PathBuf> {
-    let mut dirs = Vec::from_iter([LINK, DEFAULT_DIR].into_iter().flat_map(fs::canonicalize));
+    let mut dirs: Vec<_> = [LINK, DEFAULT_DIR].into_iter().flat_map(fs::canonicalize).collect();
     dirs.dedup();
     dirs
 }
@@ -57,7 +57,9 @@ mod tests {
         assert!(!is_named(Level::Warning, dir.path()), "there are none");
         fs::create_dir(dir.path().join("000001")).unwrap();
         fs::write(dir.path().join("000001/blocks"), [1; 8_192]).unwrap();
-        assert!(is_named(Level::Warning, dir.path()) && is_named(Level::Problem, dir.path()));
-        assert!(!is_named(Level::Ok, dir.path()) && !is_named(Level::Warning, Path::new("/proc")));
+        assert!(is_named(Level::Warning, dir.path()));
+        assert!(is_named(Level::Problem, dir.path()));
+        assert!(!is_named(Level::Ok, dir.path()));
+        assert!(!is_named(Level::Warning, Path::new("/proc")));
     }
 }

@@ -50,8 +50,10 @@ async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
     }
     match validated(check, "raftbankd", path, &view.paths.environment, view, &command).await {
         Ok(report) => {
-            let (node, name) = (value(&report, "node"), value(&report, "bank"));
-            let (node, name) = (node.unwrap_or_default(), name.unwrap_or_default());
+            let node = value(&report, "node");
+            let name = value(&report, "bank");
+            let node = node.unwrap_or_default();
+            let name = name.unwrap_or_default();
             let finding = Finding::ok(check, format!("{} is valid: {node} in cluster {name:?}", path.display()));
             (Some(finding), value(&report, "cluster id").map(str::to_owned))
         }
@@ -69,7 +71,8 @@ async fn relay(view: &HostView) -> Option<Finding> {
     if !view.is_relay_specified && view.relay_diagnosis.is_err() {
         return None;
     }
-    let (check, path) = ("config.relay", &view.relay_config);
+    let check = "config.relay";
+    let path = &view.relay_config;
     let command = format!("raftbank-relayd --config {} --check-config", path.display());
     Some(match &view.relay {
         Ok(_) => match validated(check, "raftbank-relayd", path, &[], view, &command).await {

@@ -141,7 +141,8 @@ fn space(view: &HostView, dir: &Path) -> Option<Finding> {
     });
     let reported = view.diagnosed().and_then(|diagnosis| diagnosis.folder);
     let FolderFigures { free_bytes: free, total_bytes: total, .. } = reported.or(measured)?;
-    let (general, start) = (free_space(free, total), view.data_dir().and_then(|dir| room_to_start(dir, free)));
+    let general = free_space(free, total);
+    let start = view.data_dir().and_then(|dir| room_to_start(dir, free));
     Some(start.filter(|start| start.level >= general.level).unwrap_or(general))
 }
 
@@ -158,7 +159,8 @@ fn room_to_start(dir: &Path, free: u64) -> Option<Finding> {
     if free >= needed {
         return None;
     }
-    let (free, needed) = (bytes(free), bytes(needed));
+    let free = bytes(free);
+    let needed = bytes(needed);
     Some(if is_converted {
         let message = format!("{free} free, but the next start needs {needed} to copy the active log range");
         Finding::problem(check, message, format!("{MAKE_ROOM} before the node restarts"))
@@ -246,7 +248,8 @@ mod tests {
     #[test]
     fn inode_exhaustion_is_a_separate_problem() {
         let found = inodes(Path::new("/d"), 1_000, 0).expect("a problem");
-        assert!(found.level == Level::Problem && found.message.contains("inodes"), "{found:?}");
+        assert!(found.level == Level::Problem, "{found:?}");
+        assert!(found.message.contains("inodes"), "{found:?}");
         assert!(found.remedy.is_some_and(|remedy| remedy.contains("df -i /d")));
         // btrfs reports no inode total.
         assert_eq!((inodes(Path::new("/d"), 1_000, 1), inodes(Path::new("/d"), 0, 0)), (None, None));

@@ -102,7 +102,7 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     // The node runs on this machine, so it has the same clock.
     let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
     let schedule = backup::schedule(&view).await;
-    let backup = Vec::from_iter(backup::check(&view, &schedule, now_ms()).into_iter().chain(verification));
+    let backup: Vec<_> = backup::check(&view, &schedule, now_ms()).into_iter().chain(verification).collect();
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
     // On a machine that was never set up, all other findings follow from that.
     let is_blank = view.why.as_ref().is_some_and(|why| why.code == codes::NOT_CONFIGURED);
@@ -134,7 +134,8 @@ fn has_problem(findings: &[Finding]) -> bool {
 
 fn as_text(findings: &[Finding], out: Out) -> String {
     let width = findings.iter().map(|finding| finding.check.len()).max().unwrap_or(0);
-    let (mut lines, mut group) = (Vec::new(), "");
+    let mut lines = Vec::new();
+    let mut group = "";
     for finding in findings {
         let prefix = finding.check.split('.').next().unwrap_or_default();
         if prefix != group && !group.is_empty() {
@@ -147,7 +148,8 @@ fn as_text(findings: &[Finding], out: Out) -> String {
         }
     }
     let count = |level| findings.iter().filter(|finding| finding.level == level).count();
-    let (problems, warnings) = (count(Level::Problem), count(Level::Warning));
+    let problems = count(Level::Problem);
+    let warnings = count(Level::Warning);
     let plural = |count: usize| if count == 1 { "" } else { "s" };
     lines.push(String::new());
     lines.push(format!("{problems} problem{}, {warnings} warning{}", plural(problems), plural(warnings)));

@@ -71,7 +71,8 @@ mod tests {
     #[tokio::test]
     async fn slow_lookup_is_not_blamed_on_the_relay() {
         for (is_connected, level) in [(true, Level::Warning), (false, Level::Problem)] {
-            let (address, done) = ("relay.invalid:7400", Arc::new(Barrier::new(2)));
+            let address = "relay.invalid:7400";
+            let done = Arc::new(Barrier::new(2));
             let waiting = Arc::clone(&done);
             let silent = move |_: &str| {
                 waiting.wait();

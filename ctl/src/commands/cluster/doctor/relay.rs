@@ -35,7 +35,8 @@ fn remedy(why: &str) -> String {
 
 /// Reports a local relay that the cluster has dropped, or that no quorum uses.
 fn unused(view: &HostView) -> Option<Finding> {
-    let (check, status) = ("relay.unused", &view.relay_diagnosis.as_ref().ok()?.status);
+    let check = "relay.unused";
+    let status = &view.relay_diagnosis.as_ref().ok()?.status;
     // During an outage no quorum uses any relay, and the members need all relays to find each other again.
     if !view.is_relay_only() && view.diagnosed().is_none_or(|own| own.leader.is_none()) {
         return None;
@@ -57,11 +58,13 @@ fn unused(view: &HostView) -> Option<Finding> {
 
 /// Notes configured addresses that the cluster has left behind.
 fn outdated(view: &HostView) -> Option<Finding> {
-    let (list, in_use) = (view.relay_list.as_ref()?, &view.diagnosed()?.relays);
+    let list = view.relay_list.as_ref()?;
+    let in_use = &view.diagnosed()?.relays;
     let listed = || list.relays.iter().map(|relay| relay.address.as_str());
     let is_known = |address: &str| listed().chain(in_use.iter().map(|relay| &*relay.address)).any(|one| one == address);
     let configured = view.node.as_ref().ok()?.relays.iter().map(String::as_str);
-    let unused = Some(Vec::from_iter(configured.filter(|address| !is_known(address)))).filter(|all| !all.is_empty())?;
+    let unused =
+        Some(configured.filter(|address| !is_known(address)).collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let message = format!("relay.addresses has {}, which this node does not use", unused.join(" and "));
     let remedy = format!("only a rollback to 0.4.0 needs it updated: {}", command(listed()));
     Some(Finding { remedy: Some(remedy), ..Finding::note("relay.list", message) })

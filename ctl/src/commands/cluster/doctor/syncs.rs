@@ -139,7 +139,8 @@ mod tests {
     fn measuring_leaves_no_file_and_explains_failures() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         if let Ok(times) = measure(dir.path(), Duration::from_secs(9)) {
-            assert!(!times.is_empty() && times.is_sorted());
+            assert!(!times.is_empty());
+            assert!(times.is_sorted());
         }
         assert_eq!(std::fs::read_dir(dir.path()).expect("listed").count(), 0);
         assert_eq!(measure(&dir.path().join("missing"), Duration::from_secs(9)), Err(Errno::NOENT));

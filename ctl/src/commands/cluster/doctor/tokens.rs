@@ -49,9 +49,9 @@ async fn unfinished_revocations(gateway: &GatewayTokens, node: &NodeClient) -> O
         Err(error) => return Some(Finding::note(REVOCATIONS, format!("cannot read the cluster's tokens: {error}"))),
     };
     let commands = commands_to_repeat(&gateway.revoked_here, &settings);
-    let names = Vec::from_iter(commands.keys().map(|name| visible(name))).join(", ");
+    let names = commands.keys().map(|name| visible(name)).collect::<Vec<_>>().join(", ");
     let message = format!("revoked only on this machine, and still valid at every other gateway: {names}");
-    let commands = Vec::from_iter(commands.into_values()).join("; ");
+    let commands = commands.into_values().collect::<Vec<_>>().join("; ");
     let remedy = format!("as root, once there is a quorum: {commands}");
     (!names.is_empty()).then(|| Finding::problem(REVOCATIONS, message, remedy))
 }
@@ -61,8 +61,8 @@ fn commands_to_repeat(revoked_here: &BTreeMap<String, String>, settings: &[Setti
     let hashes = |prefix: &'static str| {
         settings.iter().filter_map(move |row| Some((str::from_utf8(&row.key).ok()?.strip_prefix(prefix)?, &row.value)))
     };
-    let revoked = BTreeSet::from_iter(hashes(REVOKED_PREFIX).map(|(hash, _)| hash));
-    let live = BTreeMap::from_iter(hashes(TOKEN_PREFIX).filter(|(hash, _)| !revoked.contains(hash)));
+    let revoked: BTreeSet<_> = hashes(REVOKED_PREFIX).map(|(hash, _)| hash).collect();
+    let live: BTreeMap<_, _> = hashes(TOKEN_PREFIX).filter(|(hash, _)| !revoked.contains(hash)).collect();
     let is_replaced = |hash: &str| {
         let mut others = live.iter().filter(|(other, _)| !revoked_here.contains_key(**other));
         others.any(|(_, record)| String::from_utf8_lossy(record).contains(hash))

@@ -52,7 +52,8 @@ pub async fn check(view: &Arc<HostView>) -> Vec<Finding> {
 /// The machine's other instances. The file checks report a disk that does not list them in time.
 async fn siblings(view: &HostView) -> Vec<UnitStatus> {
     let root = Path::new("/");
-    let list = || Vec::from_iter(instances(root).iter().filter_map(|socket| NodePaths::of_socket(socket, root).unit));
+    let list =
+        || instances(root).iter().filter_map(|socket| NodePaths::of_socket(socket, root).unit).collect::<Vec<_>>();
     let names = in_time(view.limit / 4, list).await.unwrap_or_default();
     let limit = view.limit / 2;
     let others = names.into_iter().filter(|name| Some(name) != view.paths.unit.as_ref());
@@ -123,7 +124,8 @@ fn writable(unit: &Unit, file: &NodeFile, socket: &Path) -> Vec<Finding> {
         [("node.data_dir", file.data_dir.as_deref()), ("log.dir", file.log_dir.as_deref()), ("node.socket", socket)];
     let outside = |(key, path): (&str, Option<&Path>)| {
         let path = path.filter(|path| path.is_absolute() && !unit.may_write(path))?;
-        let (dir, name) = (path.display(), &unit.name);
+        let dir = path.display();
+        let name = &unit.name;
         let message = format!("{key}: {dir} is outside the directories that {name} may write to");
         let remedy = format!(
             "create the directory and add ReadWritePaths={dir} under [Service] with systemctl edit {name}, or \
@@ -195,14 +197,17 @@ mod tests {
         assert_eq!(level("inactive", "dead", "disabled", None).level, Level::Note);
         for (code, word) in [(2, "configuration"), (6, "evidence"), (7, "disk")] {
             let finding = level("failed", "failed", "enabled", Some(code));
-            assert!(finding.level == Level::Problem && finding.message.contains(word), "{finding:?}");
+            assert!(finding.level == Level::Problem, "{finding:?}");
+            assert!(finding.message.contains(word), "{finding:?}");
             assert!(finding.remedy.is_some_and(|remedy| !remedy.contains("UNIT")));
         }
         assert_eq!(level("activating", "auto-restart", "enabled", Some(7)).level, Level::Problem);
         assert_eq!(level("deactivating", "stop-post", "enabled", Some(7)).level, Level::Problem);
         // Between two exits with code 7 the unit is briefly starting, and systemd reports no exit code.
         let starting = |restarts| {
-            let (name, load, sub) = ("u.service".into(), "loaded".into(), "start".into());
+            let name = "u.service".into();
+            let load = "loaded".into();
+            let sub = "start".into();
             let unit = Unit { name, load, active: "activating".into(), sub, restarts, ..Unit::default() };
             judge("unit.node", &UnitStatus::Unit(unit), "").expect("a finding").level
         };

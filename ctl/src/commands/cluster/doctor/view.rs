@@ -74,7 +74,9 @@ impl HostView {
         context.say_who().await;
         let begun = Instant::now();
         let relay_socket = context.relay.socket().await;
-        let (named, at, relay_at) = (args.clone(), socket.clone(), relay_socket.clone());
+        let named = args.clone();
+        let at = socket.clone();
+        let relay_at = relay_socket.clone();
         let read = in_time(total / 4, move || Self::read(&named, &at, &relay_at)).await;
         let mut view = read.unwrap_or_else(|timed_out| Self::unread(args, socket, relay_socket, &timed_out));
         let node = NodeClient::new(&view.paths.socket, total / 2);
@@ -86,7 +88,8 @@ impl HostView {
         }
         view.storage = Some(storage);
         let message = |error: ApiError| error.message;
-        (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(message), relay_diagnosis.map_err(message));
+        view.diagnosis = diagnosis.map_err(message);
+        view.relay_diagnosis = relay_diagnosis.map_err(message);
         if view.diagnosis.is_ok() {
             view.blinded = tokio::time::timeout(total / 4, Blinded::ask(&node)).await.ok().and_then(Result::ok);
             let mut sockets = survey::sockets(context);

@@ -132,7 +132,9 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
                 false => format!("{name} is not a member any more"),
             };
             done(context, &text);
-            relay_advice.iter().for_each(|advice| note(advice));
+            if let Some(advice) = &relay_advice {
+                note(advice);
+            }
             Ok(())
         }
         MemberAction::Promote { name: text } => {

@@ -61,7 +61,7 @@ fn listed_key(status: &StatusReply, old: &NodeName, name: &NodeName) -> Result<M
     }
     let learners =
         status.members.iter().filter(|member| member.part == MemberPart::Learner && member.id != old.as_str());
-    let learners = Vec::from_iter(learners.map(|member| member.id.as_str())).join(", ");
+    let learners = learners.map(|member| member.id.as_str()).collect::<Vec<_>>().join(", ");
     let others = if learners.is_empty() { String::new() } else { format!(". These learners need no key: {learners}") };
     let message = format!("nothing was changed: to join in place of {old}, {name} needs a key{others}");
     Err(Failure::usage("usage", message).hint("raftbankd --key prints it on that member's machine"))
@@ -238,8 +238,8 @@ impl Job<'_> {
     /// `seats` are the members after the last step.
     fn report(&self, seats: &[Seat], was_member: bool) {
         let Self { old, name, .. } = self;
-        let voters = Vec::from_iter(seats.iter().filter(|seat| seat.part == MemberPart::Voter));
-        let names = Vec::from_iter(voters.iter().map(|voter| voter.name.as_str()));
+        let voters: Vec<_> = seats.iter().filter(|seat| seat.part == MemberPart::Voter).collect();
+        let names: Vec<_> = voters.iter().map(|voter| voter.name.as_str()).collect();
         let role = if names.contains(&name.as_str()) { "voter" } else { "learner" };
         let earlier = if was_member { "" } else { " earlier" };
         let result = format!(

@@ -126,7 +126,7 @@ impl Report {
 }
 
 fn paragraphs<const N: usize>(all: [&str; N]) -> String {
-    Vec::from_iter(all.into_iter().filter(|paragraph| !paragraph.is_empty())).join("\n\n")
+    all.into_iter().filter(|paragraph| !paragraph.is_empty()).collect::<Vec<_>>().join("\n\n")
 }
 
 /// Whether to show a problem again for each further node that has it.
@@ -181,7 +181,7 @@ fn member_json(member: &Member, nodes: &[NodeView]) -> Value {
         "age_ms": member.via.as_ref().and_then(|via| via.age_ms),
     });
     if let Some(own) = nodes.iter().find(|node| node.status.node == member.id) {
-        row["findings"] = json!(Vec::from_iter(own.status.findings.iter().map(FindingBody::from)));
+        row["findings"] = json!(own.status.findings.iter().map(FindingBody::from).collect::<Vec<_>>());
     }
     row
 }
@@ -289,7 +289,7 @@ fn details(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, 
         format!("relay    {}, {state}", relay.address)
     };
     lines.extend(status.relays.iter().map(relay));
-    Vec::from_iter(lines.into_iter().map(|line| wrapped(line, LABEL_WIDTH))).join("\n")
+    lines.into_iter().map(|line| wrapped(line, LABEL_WIDTH)).collect::<Vec<_>>().join("\n")
 }
 
 /// Names a leader that this node does not know of, as on the other side of a partition.

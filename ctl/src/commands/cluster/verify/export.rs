@@ -64,7 +64,8 @@ enum Unverifiable {
 /// Re-executes every block.
 fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> Result<VerifyReport, Unverifiable> {
     let mut verifier: Option<Verifier> = None;
-    let (mut blocks, mut problem) = (Export::new(reader), None);
+    let mut blocks = Export::new(reader);
+    let mut problem = None;
     while let Some(block) = blocks.next_with(|block| verifier.as_ref()?.state().check(block).err()) {
         let checked = match block {
             Ok(block) => match execute(&mut verifier, &block) {
@@ -90,7 +91,8 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
         let problem = problem.unwrap_or_else(|| "the export is empty: block 0 is missing".to_owned());
         return Ok(VerifyReport { problem: Some(problem), ..VerifyReport::default() });
     };
-    let (state, blocks) = (verifier.state(), verifier.blocks());
+    let state = verifier.state();
+    let blocks = verifier.blocks();
     let short = against.filter(|head| head.size > blocks).map(|head| {
         let size = head.size;
         let truncated =

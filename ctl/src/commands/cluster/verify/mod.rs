@@ -124,7 +124,8 @@ async fn check_same_cluster(context: &mut Context, head: &Head) -> Result<(), Fa
     if of_node == head.cluster_id {
         return Ok(());
     }
-    let (of, node) = (raftbank_proofs::origin(&head.cluster_id), raftbank_proofs::origin(&of_node));
+    let of = raftbank_proofs::origin(&head.cluster_id);
+    let node = raftbank_proofs::origin(&of_node);
     let failure = not_valid("other_bank", format!("the checkpoint belongs to {of}, but this node to {node}"));
     Err(crate::commands::proofs::consistency::ask_about_identity(&context.node, head, None, None, failure).await)
 }

@@ -99,7 +99,7 @@ mod tests {
         let balance = |name: &str| WatchEvent::Balance { account: name.to_owned(), state: Vec::new(), height: 5 };
         let chain = [block(4), balance("old"), block(5), balance("a"), balance("b"), block(6)];
         let mut merge = Merge::new(2, 0, 4);
-        let mut printed = Vec::from_iter(chain[2..4].iter().filter_map(|event| merge.accept(0, event.clone())));
+        let mut printed: Vec<_> = chain[2..4].iter().filter_map(|event| merge.accept(0, event.clone())).collect();
         merge.end(0);
         assert!(!merge.has_ended());
         printed.extend(chain.iter().filter_map(|event| merge.accept(1, event.clone())));

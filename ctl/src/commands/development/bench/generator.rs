@@ -62,7 +62,9 @@ impl Template {
     /// `run` becomes part of every request id.
     pub fn new(run: &str, asset: Asset) -> Self {
         // Placeholders that do not contain one another, so that each can be located.
-        let (sequence, from, to) = (123_456_789_012_u64, 7_654_321, 9_876_543);
+        let sequence = 123_456_789_012_u64;
+        let from = 7_654_321;
+        let to = 9_876_543;
         let id = format!("{}{sequence:012}", prefix(run));
         let operation =
             Operation::Transfer { from: account(from), to: account(to), amount: amount(1, asset), memo: String::new() };
@@ -73,7 +75,9 @@ impl Template {
             // Search backwards: the run id comes first and may contain the same digits.
             names.windows(digits.len()).rposition(|field| field == digits.as_bytes()).expect("what was just written")
         };
-        let (sequence, from, to) = (find(sequence.to_string()), find(from.to_string()), find(to.to_string()));
+        let sequence = find(sequence.to_string());
+        let from = find(from.to_string());
+        let to = find(to.to_string());
         Self { bytes, sequence, from, to }
     }
 

@@ -108,7 +108,8 @@ async fn measure(
     for index in 0..threads {
         let stats = Arc::new(Mutex::new(Stats::default()));
         worker_stats.push(Arc::clone(&stats));
-        let (plan, signals) = (Arc::clone(plan), Signals { warm: warm_sender.clone(), begin: begin.clone() });
+        let plan = Arc::clone(plan);
+        let signals = Signals { warm: warm_sender.clone(), begin: begin.clone() };
         tasks.spawn_blocking(move || workers::run(plan, index, stats, signals));
     }
     drop(warm_sender);
@@ -125,7 +126,8 @@ async fn measure(
             }
         }
     }
-    let (begun, cpu) = (Instant::now(), cpu());
+    let begun = Instant::now();
+    let cpu = cpu();
     begin_sender.send_replace(Some(begun));
     let mut second = Stats::default();
     let mut spare = Stats::default();

@@ -28,8 +28,10 @@ pub struct Measurement {
 
 /// Describes what the run will write, for the user to confirm.
 pub fn announcement(args: &BenchArgs, plan: &LoadPlan, run: &str, asset: Asset) -> String {
-    let (credit, unit) = (asset.tell(CREDIT.into()), asset.tell(1));
-    let (first, last) = (name(0), name(args.accounts - 1));
+    let credit = asset.tell(CREDIT.into());
+    let unit = asset.tell(1);
+    let first = name(0);
+    let last = name(args.accounts - 1);
     let seconds = args.seconds;
     let mut text = format!(
         "bench writes permanently to this ledger:\n  {} accounts, {first} to {last}, each funded with {credit} \
@@ -63,7 +65,8 @@ pub fn announcement(args: &BenchArgs, plan: &LoadPlan, run: &str, asset: Asset) 
 /// The progress line for the last second.
 pub fn progress(at: Duration, second: &Stats, errors: u64, time: Duration) -> String {
     let rate = second.done as f64 / time.as_secs_f64();
-    let (p50, p99) = (format_latency(second.micros(0.5)), format_latency(second.micros(0.99)));
+    let p50 = format_latency(second.micros(0.5));
+    let p99 = format_latency(second.micros(0.99));
     format!("{:>5} s  {rate:>9.0}/s   p50 {p50:>9}   p99 {p99:>9}   errors {errors}", at.as_secs())
 }
 
@@ -157,7 +160,8 @@ fn load(args: &BenchArgs, plan: &LoadPlan) -> String {
     let batch = if *mode == Mode::Batch { format!(" of {batch}") } else { String::new() };
     let rate = args.rate.map(|rate| format!(", {rate} requests due a second")).unwrap_or_default();
     let connections = plan.connections();
-    let (mode, skew) = (value_name(mode), value_name(skew));
+    let mode = value_name(mode);
+    let skew = value_name(skew);
     format!(
         "{mode}{batch}, {} on {}{rate}, {accounts} accounts ({skew})",
         words::counted(clients, "client"),

@@ -84,14 +84,18 @@ mod tests {
     const DRAWS: usize = 100_000;
 
     fn transfers(skew: Skew, accounts: u32) -> Vec<(u32, u32)> {
-        let (sampler, mut rng) = (Sampler::new(skew, accounts), ChaCha8Rng::seed_from_u64(7));
+        let sampler = Sampler::new(skew, accounts);
+        let mut rng = ChaCha8Rng::seed_from_u64(7);
         (0..DRAWS).map(|_| sampler.two(&mut rng)).collect()
     }
 
     fn reads(skew: Skew, accounts: u32) -> Vec<usize> {
-        let (sampler, mut rng) = (Sampler::new(skew, accounts), ChaCha8Rng::seed_from_u64(8));
+        let sampler = Sampler::new(skew, accounts);
+        let mut rng = ChaCha8Rng::seed_from_u64(8);
         let mut counts = vec![0; accounts as usize];
-        (0..DRAWS).for_each(|_| counts[sampler.one(&mut rng) as usize] += 1);
+        for _ in 0..DRAWS {
+            counts[sampler.one(&mut rng) as usize] += 1;
+        }
         counts
     }
 
@@ -105,7 +109,9 @@ mod tests {
         for skew in [Skew::Hot, Skew::Zipf, Skew::Uniform] {
             for accounts in [2, 3, 10, 10_000_000] {
                 for (from, to) in transfers(skew, accounts) {
-                    assert!(from != to && from < accounts && to < accounts, "{skew:?} {accounts}: {from} {to}");
+                    assert!(from != to, "{skew:?} {accounts}: {from} {to}");
+                    assert!(from < accounts, "{skew:?} {accounts}: {from} {to}");
+                    assert!(to < accounts, "{skew:?} {accounts}: {from} {to}");
                 }
             }
         }

@@ -69,7 +69,8 @@ mod tests {
 
     /// Simulates one sequential client against a server that responds in `latency` but stalls from `stall` to `back`.
     fn simulate(mut schedule: Schedule, latency: Duration, stall: Duration, back: Duration) -> Stats {
-        let (mut now, mut stats) = (Duration::ZERO, Stats::default());
+        let mut now = Duration::ZERO;
+        let mut stats = Stats::default();
         loop {
             let arrival = schedule.take(now);
             stats.late(arrival.late);

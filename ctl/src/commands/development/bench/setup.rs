@@ -56,7 +56,8 @@ fn id(verb: &str, number: u32, asset: Asset) -> String {
 
 /// Binary search for the last chunk that was started, which may be incomplete.
 async fn first_chunk(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32, Failure> {
-    let (mut begun, mut not_begun) = (0, chunks);
+    let mut begun = 0;
+    let mut not_begun = chunks;
     while begun + 1 < not_begun {
         let middle = begun.midpoint(not_begun);
         match node.find(open(middle * CHUNK, asset).id.as_str()).await {

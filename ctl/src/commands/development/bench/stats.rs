@@ -101,16 +101,24 @@ impl Stats {
         self.latency.add(&other.latency).expect("the same bounds");
         self.requests += other.requests;
         self.done += other.done;
-        other.refused.iter().for_each(|(code, number)| count(&mut self.refused, code.clone(), *number));
-        other.failed.iter().for_each(|(code, number)| count(&mut self.failed, code.clone(), *number));
-        other.worst.into_iter().for_each(|kind| self.escalate(kind));
+        for (code, number) in &other.refused {
+            count(&mut self.refused, code.clone(), *number);
+        }
+        for (code, number) in &other.failed {
+            count(&mut self.failed, code.clone(), *number);
+        }
+        if let Some(kind) = other.worst {
+            self.escalate(kind);
+        }
     }
 
     /// Resets the counts without freeing the histogram.
     pub fn clear(&mut self) {
         let Self { latency, requests, done, refused, failed, worst } = self;
         latency.reset();
-        (*requests, *done, *worst) = (0, 0, None);
+        *requests = 0;
+        *done = 0;
+        *worst = None;
         refused.clear();
         failed.clear();
     }
@@ -163,7 +171,9 @@ mod tests {
     #[test]
     fn quantiles_are_accurate_to_a_thousandth() {
         let mut stats = Stats::default();
-        (1..=100_000).for_each(|micros| stats.completed(Duration::from_micros(micros)));
+        for micros in 1..=100_000 {
+            stats.completed(Duration::from_micros(micros));
+        }
         for (quantile, wanted) in [(0.5, 50_000), (0.9, 90_000), (0.99, 99_000), (0.999, 99_900), (1.0, 100_000)] {
             let micros = stats.micros(quantile);
             assert!(micros.abs_diff(wanted) * 1_000 <= wanted, "{quantile}: {micros}");
@@ -206,7 +216,9 @@ mod tests {
     #[test]
     fn distinct_error_codes_are_bounded() {
         let mut stats = Stats::default();
-        (0..10_000).for_each(|number| stats.record(RequestOutcome::Refused(format!("code-{number}"))));
+        for number in 0..10_000 {
+            stats.record(RequestOutcome::Refused(format!("code-{number}")));
+        }
         assert_eq!((stats.refusals(), stats.refused.len()), (10_000, CODES_MAX + 1));
     }
 }

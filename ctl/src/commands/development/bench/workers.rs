@@ -66,7 +66,9 @@ impl LoadPlan {
         let sockets = self.sockets.len();
         let mut clients = vec![0; sockets];
         // Round-robin over workers first, then over sockets.
-        self.clients_of(index).for_each(|client| clients[(client / self.threads() + index) % sockets] += 1);
+        for client in self.clients_of(index) {
+            clients[(client / self.threads() + index) % sockets] += 1;
+        }
         let most = (CONNECTIONS_MAX / self.threads()).max(1);
         let mut connections = Vec::new();
         for (socket, clients) in self.sockets.iter().zip(clients) {
@@ -144,7 +146,8 @@ async fn phase(
     let mut clients = JoinSet::new();
     for (connection, count) in connections {
         for _ in 0..*count {
-            let (worker, connection) = (Arc::clone(worker), connection.clone());
+            let worker = Arc::clone(worker);
+            let connection = connection.clone();
             match &pacer {
                 None => clients.spawn(closed_loop(worker, connection, begin + time)),
                 Some(pacer) => clients.spawn(open_loop(worker, connection, Arc::clone(pacer))),
@@ -180,11 +183,13 @@ async fn open_loop(worker: Arc<Worker>, connection: NodeClient, pacer: Arc<Pacer
 
 /// Sends one batch, as concurrent frames if it is too large for one. Returns whether every transfer has an outcome.
 async fn send(worker: &Arc<Worker>, connection: &NodeClient) -> bool {
-    let (mut frames, mut left) = (JoinSet::new(), worker.plan.batch as usize);
+    let mut frames = JoinSet::new();
+    let mut left = worker.plan.batch as usize;
     while left > 0 {
         let many = worker.many(left);
         left -= many.len();
-        let (worker, connection) = (Arc::clone(worker), connection.clone());
+        let worker = Arc::clone(worker);
+        let connection = connection.clone();
         frames.spawn(async move { frame(&worker, &connection, many).await });
     }
     frames.join_all().await.into_iter().all(|complete| complete)
@@ -197,12 +202,20 @@ async fn frame(worker: &Worker, connection: &NodeClient, many: Many) -> bool {
         Ok(results) => {
             let failed = |error: &ApiError| error.kind != FailKind::Refused;
             let complete = !results.iter().any(|result| result.as_ref().is_err_and(failed));
-            worker.count(|stats| results.into_iter().for_each(|result| stats.record(RequestOutcome::of(result))));
+            worker.count(|stats| {
+                for result in results {
+                    stats.record(RequestOutcome::of(result));
+                }
+            });
             complete
         }
         Err(error) => {
             let outcome = RequestOutcome::from(error);
-            worker.count(|stats| (0..transfers).for_each(|_| stats.record(outcome.clone())));
+            worker.count(|stats| {
+                for _ in 0..transfers {
+                    stats.record(outcome.clone());
+                }
+            });
             false
         }
     }
@@ -292,7 +305,8 @@ mod tests {
                 for socket in &plan.sockets {
                     let mine: Vec<_> = connections.iter().filter(|(path, _)| path == socket).collect();
                     assert!(mine.len() <= CONNECTIONS_MAX, "{mine:?}");
-                    let (share, clients) = (mine.iter().map(|(_, count)| count).sum::<usize>(), clients as usize);
+                    let share = mine.iter().map(|(_, count)| count).sum::<usize>();
+                    let clients = clients as usize;
                     let slack = plan.threads();
                     assert!((clients / sockets).abs_diff(share) <= slack, "{clients} {sockets}: {connections:?}");
                 }

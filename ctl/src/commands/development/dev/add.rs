@@ -41,13 +41,15 @@ pub async fn run(
     }
     let dir = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
     control::send(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| control::not_running(&dir))?;
-    let (daemon, layout) = (binary("raftbankd")?, Layout::prepare(&dir, None, None)?);
+    let daemon = binary("raftbankd")?;
+    let layout = Layout::prepare(&dir, None, None)?;
     let sockets: Vec<PathBuf> = layout.nodes.iter().map(|node| layout.socket(node)).collect();
     let client = NodeClient::of_any(sockets, limit);
     let client = by.map_or(client.clone(), |by| client.on_behalf_of(by));
     if layout.data_dir(node).exists() {
-        from.iter()
-            .for_each(|(from, _)| note(&format!("{node} has a data directory, so {} is not used", from.display())));
+        if let Some((from, _)) = &from {
+            note(&format!("{node} has a data directory, so {} is not used", from.display()));
+        }
     } else {
         from.map_or(Ok(()), |(from, _)| copy::check_layout(from))?;
         layout.add_node_config(node)?;

@@ -36,7 +36,7 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
                     || name.starts_with(layout::RELAY)
                     || finding.message.contains(&format!(" {name} ("))
             };
-            let starts = Vec::from_iter(stopped.iter().filter(is_needed).map(start));
+            let starts: Vec<_> = stopped.iter().filter(is_needed).map(start).collect();
             let standby = remedy.find(". The standby").map_or("", |at| &remedy[at..]);
             let advice = if finding.check == "cluster.removed" {
                 format!("stop it with bankctl dev kill {}", socket.file_stem().unwrap_or_default().display())

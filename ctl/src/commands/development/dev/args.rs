@@ -252,7 +252,8 @@ mod tests {
         let found = accounts("a:b:1.50:EUR").unwrap();
         assert_eq!(found.into_values().next(), Some(("1.50".to_owned(), Some("EUR".to_owned()))));
         assert_eq!(["EUR", "GOLD:0"].map(|text| asset(text).unwrap().decimals()), [2, 0]);
-        assert!(asset("EUR:x").is_err() && asset("eur").is_err());
+        assert!(asset("EUR:x").is_err());
+        assert!(asset("eur").is_err());
         for (text, why) in [
             ("", "an account and an amount"),
             ("alice", "an account and an amount"),

@@ -67,7 +67,8 @@ impl Cluster {
 
     /// Writes the configurations, and creates whatever else is missing in the directory.
     pub(super) async fn prepare(dir: &Path, options: &Options) -> Result<(Layout, Option<Gateway>), Failure> {
-        let (daemon, relay) = (binary("raftbankd")?, binary("raftbank-relayd")?);
+        let daemon = binary("raftbankd")?;
+        let relay = binary("raftbank-relayd")?;
         let mut layout = Layout::prepare(dir, options.nodes, options.relays)?;
         let control = layout.dir.join(CONTROL_SOCKET);
         if control::send(&control, "hello").await.is_ok() {

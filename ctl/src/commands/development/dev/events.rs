@@ -47,7 +47,7 @@ pub async fn is_running(dir: &Path) -> bool {
     if control::send(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
         return true;
     }
-    let sockets = Vec::from_iter(layout::nodes_of(dir).into_values());
+    let sockets: Vec<_> = layout::nodes_of(dir).into_values().collect();
     stopped_nodes(sockets.clone()).await.len() < sockets.len()
 }
 

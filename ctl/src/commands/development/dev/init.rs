@@ -21,7 +21,7 @@ pub async fn run(context: &Context, dir: &Path, options: Options) -> Result<(), 
     layout.write_cluster_file(&BTreeMap::new(), http.as_ref().map(|http| http.entry(None)))?;
     caveats::of_ledger(&options.genesis.assets, options.genesis.time_zone.as_deref());
 
-    let mut processes = Vec::from_iter(layout.relays().into_iter().map(|name| ("raftbank-relayd", name)));
+    let mut processes: Vec<_> = layout.relays().into_iter().map(|name| ("raftbank-relayd", name)).collect();
     processes.extend(layout.nodes.iter().map(|name| ("raftbankd", name.clone())));
     processes.extend(http.as_ref().map(|_| ("raftbank-httpd", HTTP.to_owned())));
     let mut commands = Vec::new();
@@ -35,7 +35,7 @@ pub async fn run(context: &Context, dir: &Path, options: Options) -> Result<(), 
         counted(layout.nodes.len(), "node"),
         layout.dir.display()
     ));
-    context.out.result(json!({ "processes": Vec::from_iter(rows) }), || commands.join("\n"));
+    context.out.result(json!({ "processes": rows.collect::<Vec<_>>() }), || commands.join("\n"));
     note(&format!("Then, in this terminal: bankctl {}status", socket_flag(&layout)));
     if let Some(http) = http {
         let token = if options.token.is_some() { "your token" } else { http.token.as_str() };

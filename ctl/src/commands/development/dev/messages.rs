@@ -65,7 +65,9 @@ pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result
     while !reader_has_gone() {
         let mut batch = Vec::new();
         if timeout(FAULTS_INTERVAL, events.recv_many(&mut batch, BATCH_MAX)).await == Ok(0) {
-            lines.take_due(Instant::now() + REORDER_DELAY).for_each(print);
+            for line in lines.take_due(Instant::now() + REORDER_DELAY) {
+                print(line);
+            }
             note("the cluster has stopped");
             break;
         }
@@ -84,7 +86,9 @@ pub async fn run(context: &Context, dir: &Path, filter: MessageFilter) -> Result
                 }
             }
         }
-        lines.take_due(received).for_each(print);
+        for line in lines.take_due(received) {
+            print(line);
+        }
         before = after;
     }
     Ok(())
@@ -207,8 +211,8 @@ mod tests {
             message("n2", "n1", "append-reply", "has 4"),
         ];
         let filter = |between: Option<[&str; 2]>, all| {
-            let (filter, mut last) =
-                (MessageFilter { between: between.map(|pair| pair.map(str::to_owned)), all }, LastMessages::new());
+            let filter = MessageFilter { between: between.map(|pair| pair.map(str::to_owned)), all };
+            let mut last = LastMessages::new();
             (0..events.len()).filter(|at| filter.includes(&events[*at], Fate::Forwarded, &mut last)).collect::<Vec<_>>()
         };
         assert_eq!(filter(None, false), [0, 1, 3, 5, 6]);

@@ -46,20 +46,25 @@ pub async fn run(daemon: &Path, layout: &Layout) -> Result<(), Failure> {
     fs::create_dir_all(&archive).map_err(|error| Failure::internal(format!("{}: {error}", archive.display())))?;
     let moves: Vec<_> = layout.nodes.iter().map(|node| (layout.data_dir(node), archive.join(node))).collect();
     let migrated = async {
-        moves.iter().try_for_each(|(live, archived)| move_if_present(live, archived))?;
+        for (live, archived) in &moves {
+            move_if_present(live, archived)?;
+        }
         let source = most_recent(daemon, moves.iter().map(|(_, archived)| archived), layout.nodes.len()).await?;
         migrate(daemon, &source, &["--config".as_ref(), &layout.config(&layout.nodes[0])]).await
     };
     let report = match migrated.await {
         Ok(report) => report,
         Err(failure) => {
-            let mut vacated = moves.iter().filter(|(live, _)| !live.exists());
-            vacated.try_for_each(|(live, archived)| move_if_present(archived, live))?;
+            let vacated = moves.iter().filter(|(live, _)| !live.exists());
+            for (live, archived) in vacated {
+                move_if_present(archived, live)?;
+            }
             let _ = fs::remove_dir(&archive); // fails if it holds anything else
             return Err(failure);
         }
     };
-    let (height, old) = (&report["height"], report["old"]["node"].as_str().unwrap_or_default());
+    let height = &report["height"];
+    let old = report["old"]["node"].as_str().unwrap_or_default();
     note(&format!("migrated the chain of {old} up to block {height}; the old data is in {}", archive.display()));
     let renamed = report["renamed"].as_array().map_or(0, Vec::len);
     if renamed > 0 {
@@ -71,7 +76,8 @@ pub async fn run(daemon: &Path, layout: &Layout) -> Result<(), Failure> {
 
 /// Among a quorum of the members, the most recent log has every acknowledged request.
 async fn most_recent(daemon: &Path, dirs: impl Iterator<Item = &PathBuf>, members: usize) -> Result<PathBuf, Failure> {
-    let (mut logs, mut voters) = (Vec::new(), 0);
+    let mut logs = Vec::new();
+    let mut voters = 0;
     for dir in dirs.filter(|dir| dir.exists()) {
         match migrate(daemon, dir, &["--inspect".as_ref()]).await {
             Ok(log) => {

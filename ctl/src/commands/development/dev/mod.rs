@@ -91,22 +91,26 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
         let mut waiting = true;
         loop {
             tokio::select! {
-                biased;
-                () = stop.received() => break Ok(()),
-                served = &mut served, if waiting => {
-                    waiting = false;
-                    match served {
-                        Ok(engine) => engine.iter().for_each(|engine| note(&format!("consensus engine: {engine}"))),
-                        Err(failure) => break Err(failure),
-                    }
-                    line("ready");
-                    note(&format!("try: bankctl {socket}status"));
-                    if let Some(http) = cluster.http() {
-                        let token = if has_own_token { "your token" } else { http.token.as_str() };
-                        note(&format!("see: {}\n     log in with {token}", http.url()));
-                    }
-                }
+                            biased;
+                            () = stop.received() => break Ok(()),
+                            served = &mut served, if waiting => {
+                                waiting = false;
+                                match served {
+                                    Ok(engine) => {
+            if let Some(engine) = &engine {
+            note(&format!("consensus engine: {engine}"));
             }
+            },
+                                    Err(failure) => break Err(failure),
+                                }
+                                line("ready");
+                                note(&format!("try: bankctl {socket}status"));
+                                if let Some(http) = cluster.http() {
+                                    let token = if has_own_token { "your token" } else { http.token.as_str() };
+                                    note(&format!("see: {}\n     log in with {token}", http.url()));
+                                }
+                            }
+                        }
         }
     };
     leaders.abort();

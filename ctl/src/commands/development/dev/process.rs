@@ -54,7 +54,8 @@ pub async fn run(program: &Path, layout: &Layout, name: &str, arguments: &[&str]
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
     }
-    let (text, what) = (String::from_utf8_lossy(&output.stderr), arguments.join(" "));
+    let text = String::from_utf8_lossy(&output.stderr);
+    let what = arguments.join(" ");
     let program = program.file_name().unwrap_or_default().display();
     Err(Failure::internal(format!("{program} {what} failed for {name} ({}): {}", output.status, text.trim())))
 }

@@ -79,7 +79,9 @@ impl Supervisor {
                 tasks: Mutex::default(),
             }),
         };
-        names.into_iter().for_each(|name| supervisor.add(name, true));
+        for name in names {
+            supervisor.add(name, true);
+        }
         supervisor.publish(&lock(&supervisor.shared.slots))?;
         Ok(supervisor)
     }
@@ -160,7 +162,8 @@ impl Supervisor {
 
     /// Runs and restarts one process until the cluster stops.
     async fn supervise(self, name: String, program: PathBuf, desired: watch::Sender<bool>) {
-        let (mut stop, mut desired_changes) = (self.shared.stop.subscribe(), desired.subscribe());
+        let mut stop = self.shared.stop.subscribe();
+        let mut desired_changes = desired.subscribe();
         loop {
             tokio::select! {
                 () = becomes(&mut desired_changes, true) => {}

@@ -16,7 +16,8 @@ pub struct Flow<'a> {
 
 impl<'a> From<&'a MovementRecord> for Flow<'a> {
     fn from(MovementRecord { kind, leg, .. }: &'a MovementRecord) -> Self {
-        let (asset, units) = (leg.amount.asset, leg.amount.amount.get().into());
+        let asset = leg.amount.asset;
+        let units = leg.amount.amount.get().into();
         Self { kind: *kind, from: leg.from.as_str(), to: leg.to.as_str(), asset, units }
     }
 }
@@ -30,7 +31,8 @@ pub fn of_kind(movements: &[MovementRecord], is_wanted: fn(LineKind) -> bool) ->
 pub fn still_held(movements: &[MovementRecord]) -> Vec<Flow<'_>> {
     let mut holds = BTreeMap::new();
     for movement in movements {
-        let (id, flow) = (movement.hold.as_ref(), Flow::from(movement));
+        let id = movement.hold.as_ref();
+        let flow = Flow::from(movement);
         match flow.kind {
             LineKind::Hold | LineKind::Adjust => _ = holds.insert(id, flow),
             LineKind::Capture | LineKind::Void => _ = holds.remove(&id),
@@ -53,6 +55,6 @@ pub fn net_changes<'a>(payments: &[Flow<'a>]) -> BTreeMap<&'a str, (Asset, Balan
 
 /// The accounts that are the payer of one payment and the payee of another.
 pub fn paying_and_paid<'a>(payments: &[Flow<'a>]) -> BTreeSet<&'a str> {
-    let payers = BTreeSet::from_iter(payments.iter().map(|each| each.from));
+    let payers: BTreeSet<_> = payments.iter().map(|each| each.from).collect();
     payments.iter().map(|each| each.to).filter(|payee| payers.contains(payee)).collect()
 }

@@ -111,7 +111,7 @@ impl Proven {
     /// Adds the signers who are no longer voters, if there are any.
     fn with_signers_left(mut self, keys: &Keys) -> Self {
         let left_at = |name: &String| Some((signer(name).to_owned(), keys.left_at(name, self.head.size)?));
-        let left = Vec::from_iter(self.signers.iter().filter_map(left_at));
+        let left: Vec<_> = self.signers.iter().filter_map(left_at).collect();
         if !left.is_empty() {
             self.fields["notice"] = json!(summary::of_signers_left(&left));
             self.fields["signers_left"] = left.iter().map(|(name, _)| name.as_str()).collect();
@@ -145,7 +145,7 @@ impl Proven {
             let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
             let notice = self.fields["notice"].as_str().map(str::to_owned);
             let lines = warning.into_iter().chain([summary, result]).chain(notice).chain([String::new()]);
-            Vec::from_iter(lines.chain(facts)).join("\n")
+            lines.chain(facts).collect::<Vec<_>>().join("\n")
         });
     }
 }
@@ -295,7 +295,8 @@ impl<'a> Claim<'a> {
     }
 
     fn of_account(leaf: &'a MovementLeaf, time_ms: u64) -> Self {
-        let (account, movements) = (leaf.account().expect("a leaf without an entry has an account"), &leaf.movements);
+        let account = leaf.account().expect("a leaf without an entry has an account");
+        let movements = &leaf.movements;
         let mut fields = json!({
             "account": account.as_str(), "request": { "id": leaf.id().as_str(), "outcome": "committed" },
             "summary": summary::of_movements(movements, Some(account), time_ms, leaf.date()),
@@ -310,7 +311,8 @@ impl<'a> Claim<'a> {
 
     fn proven(self, header: &Header, index: u32, head: &Head, signers: &[&str], keys: &Keys) -> Proven {
         let Self { result, facts, mut fields, movements } = self;
-        let (height, time) = (header.height, when::local(header.time_ms));
+        let height = header.height;
+        let time = when::local(header.time_ms);
         fields["kind"] = json!("receipt");
         fields["height"] = json!(height);
         fields["index"] = json!(index);
@@ -323,7 +325,8 @@ impl<'a> Claim<'a> {
 
 fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
     let BalanceProof { account, state, header, log, .. } = proof;
-    let (height, time) = (header.height, when::local(header.time_ms));
+    let height = header.height;
+    let time = when::local(header.time_ms);
     let what = match state {
         Some(state) => format!("account {account} had a balance of {}", state.asset.tell(state.balance)),
         None => format!("there was no account {account}"),

@@ -176,7 +176,7 @@ fn bulk_clause(payments: &[Flow<'_>], account: Option<&Account>) -> String {
 
 /// A net total would hide that one payee kept less than its payment says.
 fn bulk_note(payments: &[Flow<'_>]) -> &'static str {
-    let ways = BTreeSet::from_iter(payments.iter().map(|each| (each.from, each.to)));
+    let ways: BTreeSet<_> = payments.iter().map(|each| (each.from, each.to)).collect();
     if ways.iter().any(|(from, to)| ways.contains(&(*to, *from))) {
         "; money was TAKEN BACK in the same request"
     } else {
@@ -206,15 +206,17 @@ fn paid_word(payments: &[Flow<'_>]) -> &'static str {
 /// The sum in each asset, in the order of their codes. Empty without amounts.
 fn summed(amounts: impl Iterator<Item = (Asset, Balance)>) -> String {
     let mut sums = BTreeMap::<Asset, Balance>::new();
-    amounts.for_each(|(asset, units)| *sums.entry(asset).or_default() += units);
+    for (asset, units) in amounts {
+        *sums.entry(asset).or_default() += units;
+    }
     if sums.len() > LISTED_MAX {
         return format!("amounts in {} assets", sums.len());
     }
-    listed(&Vec::from_iter(sums.iter().map(|(asset, units)| asset.tell(*units))))
+    listed(&sums.iter().map(|(asset, units)| asset.tell(*units)).collect::<Vec<_>>())
 }
 
 fn parties<'a>(accounts: impl Iterator<Item = &'a str>) -> String {
-    let accounts = BTreeSet::from_iter(accounts);
+    let accounts: BTreeSet<_> = accounts.collect();
     if accounts.len() == 1 { String::from_iter(accounts) } else { format!("{} accounts", accounts.len()) }
 }
 
@@ -241,7 +243,7 @@ fn at_minute(time_ms: u64) -> String {
 
 /// The notice for signers who have left, each with the time at which it did.
 pub fn of_signers_left(left: &[(String, u64)]) -> String {
-    let each = Vec::from_iter(left.iter().map(|(name, time_ms)| format!("{name} {}", on_day(*time_ms, None))));
+    let each: Vec<_> = left.iter().map(|(name, time_ms)| format!("{name} {}", on_day(*time_ms, None))).collect();
     format!(
         "Signed by members who have since left: {}. A fresh receipt or proof rules out backdating.",
         each.join(", ")

@@ -64,7 +64,7 @@ fn hash_only_receipt_needs_its_request() {
 #[test]
 fn rejection_says_whether_the_proof_was_damaged_or_altered_or_needs_other_keys() {
     let genuine = read("receipt-r1.txt");
-    let wrapped = Vec::from_iter(genuine.lines().map(|line| line.replacen(" n", "\nn", 1).replacen('+', "\n+", 1)));
+    let wrapped: Vec<_> = genuine.lines().map(|line| line.replacen(" n", "\nn", 1).replacen('+', "\n+", 1)).collect();
     let history = Keys::parse(&read("retired-keys.txt")).expect("keys");
     for (text, keys, words) in [
         (wrapped.join("\n") + "\n", keys(), "damaged in transit"),
@@ -78,6 +78,7 @@ fn rejection_says_whether_the_proof_was_damaged_or_altered_or_needs_other_keys()
         (read("receipt-r1.txt"), Keys::parse(&read("keys-other.txt")).expect("keys"), "f: not checkable"),
     ] {
         let failure = check(Path::new("f"), &text, None, &keys).expect_err("not valid");
-        assert!(failure.exit_code() == 6 && failure.message.starts_with(words), "{failure:?} for {text}");
+        assert_eq!(failure.exit_code(), 6, "{failure:?} for {text}");
+        assert!(failure.message.starts_with(words), "{failure:?} for {text}");
     }
 }

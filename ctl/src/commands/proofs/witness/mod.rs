@@ -103,7 +103,8 @@ async fn cosign_latest(
     keys: &mut Keys,
 ) -> Result<Checkpoint, Failure> {
     if let Some(old) = state.newest.as_ref().filter(|old| old.head.cluster_id != keys.cluster_id()) {
-        let (cosigned, given) = (raftbank_proofs::origin(&old.head.cluster_id), keys.origin());
+        let cosigned = raftbank_proofs::origin(&old.head.cluster_id);
+        let given = keys.origin();
         let message = format!("this witness has cosigned for {cosigned}, but the keys file belongs to {given}");
         let failure = Failure::usage("other_bank", message).hint("use a separate state file for each cluster");
         return Err(consistency::ask_about_identity(&context.node, &old.head, None, Some(keys), failure).await);
@@ -154,7 +155,8 @@ fn with_evidence(failure: Failure, state: &WitnessState, new: Option<&Checkpoint
 }
 
 fn publish(context: &Context, path: Option<&Path>, cosigned: &Checkpoint) -> Result<(), Failure> {
-    let (head, text) = (&cosigned.head, cosigned.to_string());
+    let head = &cosigned.head;
+    let text = cosigned.to_string();
     let object = json!({ "size": head.size, "height": head.size - 1, "root": head.root.to_string(), "note": text });
     match path {
         None => context.out.file(object, &text),

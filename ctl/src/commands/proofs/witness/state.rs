@@ -46,7 +46,8 @@ impl WitnessState {
             note(&format!("{} contains a private key; changed its mode from {mode:03o} to 600", path.display()));
         }
         let verifier = state.key.verifier();
-        let (named, other) = (verifier.name(), name.filter(|name| *name != verifier.name()));
+        let named = verifier.name();
+        let other = name.filter(|name| *name != verifier.name());
         if let Some(other) = other {
             let message = format!("the witness in {} is named {named}, not {other}", path.display());
             return Err(Failure::usage("bad_name", message).hint("omit --name, or use another state file"));

@@ -36,10 +36,12 @@ pub fn router() -> Router<Arc<App>> {
 async fn show(visitor: Visitor, Query(params): Query<StatementParams>) -> Result<Markup, ErrorPage> {
     // First, because it checks that the visitor may see the account.
     let statement = statement::sections(&visitor, &params).await?;
-    let (client, account) = (visitor.caller.client(), name(&params.name)?);
+    let client = visitor.caller.client();
+    let account = name(&params.name)?;
     let raftbank_client::AccountDetails { balance: now, is_frozen, metadata: described } =
         client.account_details(&account, false).await.map_err(ErrorPage::of_lookup)?;
-    let (asset, is_closed) = (now.state.asset, now.state.is_closed());
+    let asset = now.state.asset;
+    let is_closed = now.state.is_closed();
     let body = html! {
         @if is_frozen {
             p.says.bad role="status" { "This account is frozen. Money can come in, but only a forced payment can leave it." }
@@ -82,7 +84,8 @@ fn freeze_button(visitor: &Visitor, account: &Account, is_frozen: bool) -> Marku
 }
 
 async fn freeze(Submitted(visitor, Freeze { id, account, frozen }): Submitted<Freeze>) -> Result<Redirect, ErrorPage> {
-    let (to, account) = (url("/account", &[("name", &account)]), name(&account)?);
+    let to = url("/account", &[("name", &account)]);
+    let account = name(&account)?;
     let operation = if frozen { Operation::Freeze { account } } else { Operation::Unfreeze { account } };
     write::Write::control(&visitor.caller, request_id(&id)?, operation)?.send().await?;
     Ok(Redirect::to(&to))

@@ -74,7 +74,9 @@ async fn list(
 pub async fn totals(visitor: &Visitor, query: AccountQuery, page: &AccountPage) -> Result<Markup, Problem> {
     let mut totals = Totals::default();
     if page.more == 0 && query.after.is_empty() {
-        page.rows.iter().for_each(|(_, state)| totals.add(*state));
+        for (_, state) in &page.rows {
+            totals.add(*state);
+        }
     } else {
         let query = AccountQuery { patterns: visitor.caller.token.rights.patterns(), ..query };
         let _turn = visitor.caller.short_read().await?;

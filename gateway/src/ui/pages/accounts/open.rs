@@ -87,7 +87,7 @@ async fn open(Submitted(visitor, form): Submitted<OpenForm>) -> Result<Redirect,
 
 async fn draw(visitor: &Visitor, form: &OpenForm, notice: &Markup) -> Result<Markup, ErrorPage> {
     let rights = &visitor.caller.token.rights;
-    let assets = Vec::from_iter(visitor.caller.client().assets(&[]).await?.0.iter());
+    let assets: Vec<_> = visitor.caller.client().assets(&[]).await?.0.iter().collect();
     let body = html! {
         (notice)
         @if rights.may_open() {

@@ -96,9 +96,11 @@ impl Range {
 pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Markup, Problem> {
     let today = visitor.calendar.today();
     let range = Range::of(params, today)?;
-    let (caller, account) = (&visitor.caller, name(&params.name)?);
+    let caller = &visitor.caller;
+    let account = name(&params.name)?;
     caller.see(&account)?;
-    let (client, _place) = (caller.client(), caller.long_read().await?);
+    let client = caller.client();
+    let _place = caller.long_read().await?;
     client.catch_up().await?;
     let summary =
         client.account_summary(account, range.span(), params.until.map(|until| until.max(1)), ROWS_MAX as usize);
@@ -110,11 +112,14 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
     } else {
         html! {}
     };
-    let (total, start, end) = (header.turnover.lines, header.left_out, header.left_out + postings.len() as u64);
+    let total = header.turnover.lines;
+    let start = header.left_out;
+    let end = header.left_out + postings.len() as u64;
     let rows = rows(visitor, header.asset, range, &postings).await?;
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
     let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end(&visitor.calendar)));
-    let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
+    let from = range.first.map(|first| first.to_string()).unwrap_or_default();
+    let to = range.last.to_string();
     let link = |path, until: &str| url(path, &[("name", &params.name), ("from", &from), ("to", &to), ("until", until)]);
     let in_month = |month: Month| url("/account", &[("name", &params.name), ("month", &month.to_string())]);
     let figures = [
@@ -204,7 +209,7 @@ async fn oldest_rows(visitor: &Visitor, account: &Account, range: Range) -> Resu
 /// A table of postings, the last one first.
 async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting]) -> Result<Markup, ApiError> {
     let placed = postings.iter().filter(|posting| posting.holds.is_some());
-    let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
+    let ids: Vec<_> = placed.map(|posting| hold_id(posting).to_string()).collect();
     let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.client().held_by_id(ids).await?.rows };
     let holds = BTreeMap::from_iter(holds);
     let culprits = culprits(visitor, postings).await?;
@@ -249,7 +254,7 @@ async fn culprits(visitor: &Visitor, postings: &[Posting]) -> Result<BTreeMap<Re
     let declined =
         postings.iter().filter(|posting| posting.verb == "transaction" && posting.outcome != Outcome::Committed);
     let mut culprits = BTreeMap::new();
-    for id in BTreeSet::from_iter(declined.map(|posting| &posting.id)) {
+    for id in declined.map(|posting| &posting.id).collect::<BTreeSet<_>>() {
         culprits.insert(id.clone(), Culprit::of_transaction(&visitor.caller.look_up(id).await?.entry));
     }
     Ok(culprits)

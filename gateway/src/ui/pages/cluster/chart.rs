@@ -27,7 +27,8 @@ impl Chart<'_> {
     /// Renders the chart.
     pub fn draw(&self) -> Markup {
         let values = || self.points.iter().filter_map(|(_, value)| *value);
-        let (low, high) = (values().fold(0.0, f64::min), values().fold(0.0, f64::max));
+        let low = values().fold(0.0, f64::min);
+        let high = values().fold(0.0, f64::max);
         let high = if high > low { high } else { low + 1.0 };
         let zero = scale(0.0, low, high, SIZE.1);
         html! {
@@ -47,9 +48,10 @@ impl Chart<'_> {
     }
 
     fn line(&self, low: f64, high: f64) -> String {
-        let (first, last) =
-            (self.points.first().map_or(0.0, |point| point.0), self.points.last().map_or(1.0, |point| point.0));
-        let (mut line, mut before) = (String::new(), None::<f64>);
+        let first = self.points.first().map_or(0.0, |point| point.0);
+        let last = self.points.last().map_or(1.0, |point| point.0);
+        let mut line = String::new();
+        let mut before = None::<f64>;
         // Downsample, but always keep the last point.
         let every = self.points.len().div_ceil(POINTS_MAX).max(1);
         let shown = self.points.iter().enumerate().filter(|(at, _)| at % every == 0 || at + 1 == self.points.len());
@@ -58,7 +60,8 @@ impl Chart<'_> {
                 before = None;
                 continue;
             };
-            let (x, y) = (scale(*moment, first, last, SIZE.0), SIZE.1 - scale(*value, low, high, SIZE.1));
+            let x = scale(*moment, first, last, SIZE.0);
+            let y = SIZE.1 - scale(*value, low, high, SIZE.1);
             // Writing to a `String` cannot fail.
             let _ = match before {
                 None => write!(line, "M{x:.1} {y:.1}h.1"),
@@ -93,7 +96,9 @@ mod tests {
         for count in [0_u32, 1, 100_000] {
             let points: Vec<_> = (0..count).map(|at| (f64::from(at), Some(-1.0))).collect();
             let drawn = chart(&points).draw().into_string();
-            assert!(drawn.len() < 30_000 && !drawn.contains("NaN") && !drawn.contains("inf"), "{count}");
+            assert!(drawn.len() < 30_000, "{count}");
+            assert!(!drawn.contains("NaN"), "{count}");
+            assert!(!drawn.contains("inf"), "{count}");
         }
     }
 }

@@ -145,7 +145,8 @@ async fn apply(relay: &RelayClient, what: &str, one: &str, other: &str) -> Resul
     match what {
         "cut" => {
             for b in other.split(',').take(NODES_MAX) {
-                let (a, b) = (one.to_owned(), b.to_owned());
+                let a = one.to_owned();
+                let b = b.to_owned();
                 relay.link(LinkCommand::Cut { a, b, one_way: false, for_ms: None }).await?;
             }
         }
@@ -180,7 +181,7 @@ fn button(visitor: &Visitor, id: &str, [what, one, other]: [&str; 3], label: &Ma
 pub fn node_buttons(app: &App, visitor: &Visitor, snapshot: &Snapshot, member: &Member) -> Markup {
     let node = member.id.as_str();
     let others = snapshot.members.iter().map(|member| member.id.as_str()).filter(|id| *id != node);
-    let others = Vec::from_iter(others).join(",");
+    let others = others.collect::<Vec<_>>().join(",");
     let can_write = member.is_leader() && member.via.is_none() && visitor.caller.token.rights.sees_all();
     html! {
         @if has_supervisor(app) && member.role == UNREACHABLE {
@@ -218,7 +219,8 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                     @for node in local_names(app) { (start_button(visitor, node)) }
                 }
                 @for (one, other) in pairs(members.len()) {
-                    @let (one, other) = (members[one].id.as_str(), members[other].id.as_str());
+                    @let one = members[one].id.as_str();
+                    @let other = members[other].id.as_str();
                     @let is_cut = is_blocked(one, other) || is_blocked(other, one);
                     @let label = html! { (if is_cut { "Restore " } else { "Cut " }) (one) " – " (other) };
                     @let what = if is_cut { "restore" } else { "cut" };

@@ -19,9 +19,9 @@ const COLOURS: u64 = 6;
 pub fn table(snapshot: &Snapshot) -> Markup {
     let log_of = |name: &str| snapshot.node(name).and_then(|(_, node)| node.log.as_deref());
     let names = snapshot.members.iter().map(|member| member.id.as_str());
-    let logs = Vec::from_iter(names.clone().filter_map(|name| Some((name, log_of(name)?))));
-    let missing = Vec::from_iter(names.filter(|name| log_of(name).is_none()));
-    let indexes = BTreeSet::from_iter(logs.iter().flat_map(|(_, log)| *log).map(|record| record.index));
+    let logs: Vec<_> = names.clone().filter_map(|name| Some((name, log_of(name)?))).collect();
+    let missing: Vec<_> = names.filter(|name| log_of(name).is_none()).collect();
+    let indexes: BTreeSet<_> = logs.iter().flat_map(|(_, log)| *log).map(|record| record.index).collect();
     html! {
         section #logs .card {
             div.row { h2 { "Logs" } a href="/blocks" { "All blocks" } }
@@ -82,7 +82,7 @@ pub fn elections(visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                 span {
                     strong { (election.leader) } " won"
                     @if !election.voters.is_empty() {
-                        "; votes seen: " (Vec::from_iter(election.voters.iter().map(String::as_str)).join(", "))
+                        "; votes seen: " (election.voters.iter().map(String::as_str).collect::<Vec<_>>().join(", "))
                     }
                     br;
                     span.faint {

@@ -160,7 +160,8 @@ fn sample_chart(
     let points: Vec<(f64, Option<f64>)> = (0_u32..).map(f64::from).zip(points).collect();
     let highest =
         snapshot.samples.iter().max_by(|one, other| value(one).unwrap_or(0.0).total_cmp(&value(other).unwrap_or(0.0)));
-    let (now, top) = (snapshot.samples.back().and_then(&text), highest.and_then(&text));
+    let now = snapshot.samples.back().and_then(&text);
+    let top = highest.and_then(&text);
     let now = now.as_deref().unwrap_or("unknown");
     Chart { title, now, points: &points, ends: ["2 minutes ago", "now"], top: top.as_deref() }.draw()
 }

@@ -135,9 +135,9 @@ async fn poll(app: &App) -> Snapshot {
     let read = app.nodes.iter().map(|(_, node)| timeout(POLL_TIMEOUT, NodeView::read(node, true)));
     let (responses, faults) = tokio::join!(join_all(read), Faults::read(&app.relays, POLL_TIMEOUT));
     let responses = responses.into_iter().enumerate().filter_map(|(at, node)| Some((at, node.ok()?.ok()?)));
-    let responses = Vec::from_iter(responses.filter(|(_, node)| is_ours(node)));
+    let responses: Vec<_> = responses.filter(|(_, node)| is_ours(node)).collect();
     let verdict = app.verdict(&responses).await;
-    let mut nodes = Vec::from_iter(responses.iter().map(|(_, node)| node.clone()));
+    let mut nodes: Vec<_> = responses.iter().map(|(_, node)| node.clone()).collect();
     let mut relays = BTreeMap::<String, Vec<String>>::new();
     for NodeView { status, .. } in &mut nodes {
         verdict.clarify(&status.node, &mut status.findings);

@@ -37,7 +37,8 @@ pub fn draw(snapshot: &Snapshot, is_clickable: bool) -> Markup {
             @for (at, member) in members.iter().enumerate() { (node(member, position(at), highest)) }
             @let width = WIDTH / snapshot.relays.len().max(1) as f64;
             @for (at, (address, connected)) in snapshot.relays.iter().enumerate() {
-                @let (left, middle) = (width * at as f64, width * (at as f64 + 0.5));
+                @let left = width * at as f64;
+                @let middle = width * (at as f64 + 0.5);
                 rect.relay x=(left + 4.0) y=(relays) width=(width - 8.0) height="44" rx="8" {}
                 @let name = short(address, 44 / snapshot.relays.len());
                 text x=(middle) y=(relays + 19.0) { (name) title { "relay " (address) } }
@@ -68,7 +69,8 @@ fn link(
 
 fn node(member: &Member, (x, y): (f64, f64), highest: u64) -> Markup {
     let behind = highest - member.height.unwrap_or(highest).min(highest);
-    let (x, y) = (x.round(), y.round());
+    let x = x.round();
+    let y = y.round();
     html! {
         g {
             circle class={ "node " (member.role) } cx=(x) cy=(y) r=(NODE) {}

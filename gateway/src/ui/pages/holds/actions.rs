@@ -122,8 +122,10 @@ async fn cancel(visitor: Visitor, Query(params): Query<CancelParams>) -> Result<
 /// Every capture changes what is held, which its confirmation checks. So unlike a payment's form, this one needs no key
 /// in its URL.
 async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<Response, ErrorPage> {
-    let (caller, id) = (&visitor.caller, request_id(&params.hold)?);
-    let (hold, own_page) = (caller.hold(&id).await?, url("/request", &[("id", id.as_str())]));
+    let caller = &visitor.caller;
+    let id = request_id(&params.hold)?;
+    let hold = caller.hold(&id).await?;
+    let own_page = url("/request", &[("id", id.as_str())]);
     let pending = &hold.pending;
     if !pending.is_open() {
         return Ok(Redirect::to(&own_page).into_response());
@@ -158,11 +160,13 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
     if let Some(seen) = params.seen.and_then(|seen| read(&seen, pending.amount.asset).ok())
         && seen != pending.amount
     {
-        let (seen, now) = (money(seen), money(pending.amount));
+        let seen = money(seen);
+        let now = money(pending.amount);
         review.warnings.insert(0, format!("the amount on hold has changed from {seen} to {now} since you saw it"));
     }
     let placing = lookup::found(caller, &id).await?;
-    let (asked, asked_ms) = (&placing.entry.request, placing.block.header.time_ms);
+    let asked = &placing.entry.request;
+    let asked_ms = placing.block.header.time_ms;
     review.holds.extend(RelatedHold::placed_by(&placing.entry, &id, asked_ms));
     let details = html! {
         dt { "Hold" } dd { (request(id.as_str())) }
@@ -202,7 +206,8 @@ fn part_form(id: &RequestId, hold: &Pending, typed: Option<&str>, keep: bool) ->
 }
 
 async fn end(Submitted(visitor, form): Submitted<EndForm>) -> Result<Redirect, ErrorPage> {
-    let (key, id) = (request_id(&form.id)?, request_id(&form.hold)?);
+    let key = request_id(&form.id)?;
+    let id = request_id(&form.hold)?;
     let own_page = Redirect::to(&url("/request", &[("id", id.as_str())]));
     let hold = visitor.caller.hold(&id).await?;
     let held = hold.pending.amount;

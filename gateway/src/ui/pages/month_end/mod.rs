@@ -88,7 +88,8 @@ async fn export(
     Query(Export { format, from, to, account_type }): Query<Export>,
 ) -> Result<Response, ErrorPage> {
     let types = AccountTypes::parse(account_type.split([' ', ',']).filter(|rule| !rule.is_empty()))?;
-    let (from, to) = (date_field(&from)?, date_field(&to)?);
+    let from = date_field(&from)?;
+    let to = date_field(&to)?;
     let first = from.map(|from| format!("{from}-")).unwrap_or_default();
     let name = format!("journal-{first}to-{}.{}", to.unwrap_or(visitor.calendar.today()), format.extension());
     let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));

@@ -83,7 +83,8 @@ fn table(totals: &Totals) -> Markup {
 }
 
 async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup, ErrorPage> {
-    let (prefix, day) = (prefix(form.prefix.trim())?, date_field(&form.at)?);
+    let prefix = prefix(form.prefix.trim())?;
+    let day = date_field(&form.at)?;
     let sums =
         read(&visitor.caller, &prefix, day.map(|day| visitor.calendar.until_now(When::Day(day.number())))).await?;
     let may_attest = visitor.caller.token.rights.check_attest(&prefix).is_ok();

@@ -64,7 +64,8 @@ async fn payment(
     let payment = lookup::payment(&visitor.caller, id, Some(&freshness)).await?;
     let is_stale = freshness.is_stale();
     let moved = &payment.request;
-    let (entry, own) = (&moved.entry, &moved.entry.request);
+    let entry = &moved.entry;
+    let own = &moved.entry.request;
     let mut lines = visible_lines(&visitor.caller, moved);
     let hidden_lines = moved.lines().len() - lines.len();
     // The id of a hold that a transaction has placed: the page is about that hold alone.
@@ -74,8 +75,8 @@ async fn payment(
         return Err(Denied::Id(format!("hold {id} involves only accounts that your token has no access to")).into());
     }
     let holds = holds_of(&payment, &lines);
-    let histories =
-        Vec::from_iter(holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(&payment, id, hold)));
+    let histories: Vec<_> =
+        holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(&payment, id, hold)).collect();
     let rights = &visitor.caller.token.rights;
     let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
     let summary = Summary::of(entry, &lines, &progress, visitor.calendar.today());
@@ -154,7 +155,7 @@ async fn payment(
         (receipts::section(&app, &visitor, &payment))
     };
     let title = [listed(&amounts), visible(&memo).into_owned(), format!("{kind} {id}")];
-    let title = Vec::from_iter(title.into_iter().filter(|part| !part.is_empty())).join(" · ");
+    let title = title.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" · ");
     Ok(page_with_own_heading(&visitor, "/payments", &title, &body).into_response())
 }
 

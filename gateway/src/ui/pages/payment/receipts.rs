@@ -94,7 +94,7 @@ pub fn section(app: &App, visitor: &Visitor, payment: &PaymentDetails) -> Markup
 
 /// What the receipt of an account discloses.
 fn shows(lines: &[EntryLine<'_>], account: &Account) -> String {
-    let own = Vec::from_iter(lines.iter().filter(|line| line.accounts().contains(&account)));
+    let own: Vec<_> = lines.iter().filter(|line| line.accounts().contains(&account)).collect();
     let describe = |line: &&EntryLine<'_>| {
         let amount = money(line.amount);
         let held = if line.kind == LineKind::Void { "no longer held" } else { "held" };
@@ -107,7 +107,7 @@ fn shows(lines: &[EntryLine<'_>], account: &Account) -> String {
     };
     match own.len() {
         0 => String::new(),
-        1..=3 => format!("shows {}", Vec::from_iter(own.iter().map(describe)).join(", and ")),
+        1..=3 => format!("shows {}", own.iter().map(describe).collect::<Vec<_>>().join(", and ")),
         count => format!("shows {count} movements"),
     }
 }

@@ -23,8 +23,8 @@ pub fn timeline(
     let is_visible =
         |row: &&Moved| visitor.caller.token.rights.sees_all() || !visible_lines(&visitor.caller, row).is_empty();
     let related = payment.related.iter().filter(is_visible);
-    let mut events =
-        Vec::from_iter(related.map(|row| ((row.time_ms, row.height, row.index), event(visitor, row, false))));
+    let mut events: Vec<_> =
+        related.map(|row| ((row.time_ms, row.height, row.index), event(visitor, row, false))).collect();
     for (id, hold) in holds {
         let what = match hold.status {
             PendingStatus::Pending => "Hold expires",

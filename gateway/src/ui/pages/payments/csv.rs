@@ -40,7 +40,8 @@ const COLUMNS: [&str; 16] = [
 
 /// Streams the file. It holds one step of the scan at a time.
 pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Response, ErrorPage> {
-    let (client, download) = (visitor.caller.client(), Download::admit(visitor.caller)?);
+    let client = visitor.caller.client();
+    let download = Download::admit(visitor.caller)?;
     let head = client.caught_up_height().await?;
     let assets = client.assets(&[]).await?.0;
     let filter =
@@ -53,8 +54,9 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
     };
     let pieces = stream::try_unfold(Some(Scan::new(download.caller(), &visitor.calendar, filter)), |scan| async move {
         let Some(mut scan) = scan else { return Ok(None) };
-        let ((rows, end), mut text) = (scan.step(SEARCH_ROWS_MAX).await?, String::new());
-        write_rows(&mut text, &COLUMNS, &Vec::from_iter(rows.iter().map(|row| row_cells(row, &scan.calendar))));
+        let (rows, end) = scan.step(SEARCH_ROWS_MAX).await?;
+        let mut text = String::new();
+        write_rows(&mut text, &COLUMNS, &rows.iter().map(|row| row_cells(row, &scan.calendar)).collect::<Vec<_>>());
         Ok(Some((text.into_bytes(), end.next.map(|_| scan))))
     });
     let mut header = BOM.to_owned();
@@ -63,9 +65,10 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
 }
 
 fn row_cells(row: &Row, calendar: &Calendar) -> Cells {
-    let (request, summary) = (&row.moved.entry.request, &row.summary);
+    let request = &row.moved.entry.request;
+    let summary = &row.summary;
     let main = summary.amounts.first();
-    let names = |accounts: &[Account]| Vec::from_iter(accounts.iter().map(Account::as_str)).join(" ");
+    let names = |accounts: &[Account]| accounts.iter().map(Account::as_str).collect::<Vec<_>>().join(" ");
     let refunded = summary.refunded.iter().find(|refunded| main.is_some_and(|main| main.asset == refunded.asset));
     let Value::Object(fields) = json!({
         "date": row.date.to_string(),
@@ -85,7 +88,7 @@ fn row_cells(row: &Row, calendar: &Calendar) -> Cells {
             Outcome::Committed => "committed",
             Outcome::Refused(why) => why.code(),
         },
-        "other_amounts": Vec::from_iter(summary.amounts.iter().skip(1).map(Money::to_string)).join(", "),
+        "other_amounts": summary.amounts.iter().skip(1).map(Money::to_string).collect::<Vec<_>>().join(", "),
         "metadata": (!row.metadata.is_empty()).then_some(&row.metadata),
     }) else {
         unreachable!("it is an object")

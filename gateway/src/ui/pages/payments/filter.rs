@@ -100,11 +100,13 @@ impl Filter {
         }
         let day =
             |field, label, text| date_field(text).map_err(|why| invalid(field, format!("{label}: {}", why.detail)));
-        let (from, to) = (day("from", "From date", &params.from)?, day("to", "To date", &params.to)?);
+        let from = day("from", "From date", &params.from)?;
+        let to = day("to", "To date", &params.to)?;
         if let Some((from, to)) = from.zip(to).filter(|(from, to)| from > to) {
             return Err(invalid("to", format!("the dates start on {from}, after their end on {to}")));
         }
-        let (min, max) = (amount("min", "Min. amount", &params.min)?, amount("max", "Max. amount", &params.max)?);
+        let min = amount("min", "Min. amount", &params.min)?;
+        let max = amount("max", "Max. amount", &params.max)?;
         if let Some((min, max)) = min.zip(max).filter(|(min, max)| !min.is_between(None, Some(*max))) {
             return Err(invalid("max", format!("the minimum amount {min} is above the maximum {max}")));
         }
@@ -181,7 +183,8 @@ impl FilterParams {
     pub fn form(&self, assets: &Assets, wrong: Option<&str>) -> Markup {
         let marks = |name| (wrong == Some(name)).then_some(("true", "filter-error")).unzip();
         let input = |name, label: &str, kind: &str, value: &str| {
-            let ((invalid, described), is_amount) = (marks(name), ["min", "max"].contains(&name));
+            let (invalid, described) = marks(name);
+            let is_amount = ["min", "max"].contains(&name);
             html! { label.(format!("by-{name}")) {
                 (label)
                 input type=(kind) name=(name) value=(value) inputmode=[is_amount.then_some("decimal")]
@@ -201,9 +204,10 @@ impl FilterParams {
             } }
         };
         let any = || [(String::new(), "Any".to_owned())].into_iter();
-        let currencies = Vec::from_iter(any().chain(assets.iter().map(|asset| (asset.to_string(), asset.to_string()))));
+        let currencies: Vec<_> =
+            any().chain(assets.iter().map(|asset| (asset.to_string(), asset.to_string()))).collect();
         let types = Vec::from_iter(TYPES.map(|(code, label, _)| (code.to_owned(), label.to_owned())));
-        let states = Vec::from_iter(any().chain(State::ALL.map(|state| (state.code(), state.name().to_owned()))));
+        let states: Vec<_> = any().chain(State::ALL.map(|state| (state.code(), state.name().to_owned()))).collect();
         let has_rare_filter = [&self.min, &self.max, &self.by, &self.currency].iter().any(|text| given(text).is_some());
         html! { form.filters action="/payments" aria-label="Filters" {
             // On a phone, the fields would push the list off the screen.
@@ -267,7 +271,7 @@ fn given(text: &str) -> Option<&str> {
 
 /// The start of what the user typed, for a message.
 fn quoted(text: &str) -> String {
-    format!("{:?}", String::from_iter(text.chars().take(40)))
+    format!("{:?}", text.chars().take(40).collect::<String>())
 }
 
 fn amount(field: &'static str, label: &str, text: &str) -> Result<Option<Decimal>, Invalid> {

@@ -36,7 +36,8 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Response, ErrorPage> {
-    let (caller, client) = (&visitor.caller, visitor.caller.client());
+    let caller = &visitor.caller;
+    let client = visitor.caller.client();
     let _permit = caller.long_read().await?;
     let head = client.caught_up_height().await?;
     let assets = client.assets(&[]).await?.0;

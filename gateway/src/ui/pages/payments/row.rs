@@ -51,10 +51,10 @@ impl Row {
         let is_shown =
             |account: &Account| rights.sees(account) && focus.is_none_or(|focus| focus.covers(account.as_str()));
         let shown = |moved| {
-            Vec::from_iter(Moved::lines(moved).into_iter().filter(|line| line.accounts().into_iter().any(is_shown)))
+            Moved::lines(moved).into_iter().filter(|line| line.accounts().into_iter().any(is_shown)).collect::<Vec<_>>()
         };
-        let lines = Vec::from_iter(requests.iter().map(shown));
-        let entries = Vec::from_iter(requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])));
+        let lines: Vec<_> = requests.iter().map(shown).collect();
+        let entries: Vec<_> = requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])).collect();
         let progress = read_progress(client, &entries).await?;
         let row = |(moved, lines): (&Moved, &Vec<EntryLine<'_>>)| {
             let summary = Summary::of(&moved.entry, lines, &progress, calendar.today());
@@ -67,7 +67,8 @@ impl Row {
         let request = &moved.entry.request;
         let steps = request.transaction().map_or(&[][..], |all| &all.steps);
         let main = summary.main.map(|at| &lines[at]);
-        let lineless = Vec::from_iter(moved.entry.refused_refund_parties().filter(|(_, account)| rights.sees(account)));
+        let lineless: Vec<_> =
+            moved.entry.refused_refund_parties().filter(|(_, account)| rights.sees(account)).collect();
         // A sweep of nothing has no line, and neither has a declined step whose amount or hold is unknown.
         let is_visible = |(number, kind): &(usize, LineKind)| match steps.get(*number) {
             Some(Step::Draw { from, to, .. }) => from.iter().chain([to]).any(|account| rights.sees(account)),

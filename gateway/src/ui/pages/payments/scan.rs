@@ -84,8 +84,10 @@ impl Scan {
     /// # Errors
     /// No node responds.
     pub async fn page(mut self, head: u64) -> Result<(Vec<Row>, SearchEnd), ApiError> {
-        let (mut rows, mut end) = (Vec::new(), SearchEnd { next: None, time_ms: 0, examined: 0 });
-        let (began, is_restricted) = (Instant::now(), !self.token.rights.sees_all());
+        let mut rows = Vec::new();
+        let mut end = SearchEnd { next: None, time_ms: 0, examined: 0 };
+        let began = Instant::now();
+        let is_restricted = !self.token.rights.sees_all();
         for step in 0.. {
             // Tags also cover the steps that a restricted token may not see. So its cursor must neither count the
             // candidates nor point at one.
@@ -97,7 +99,8 @@ impl Scan {
             if is_restricted && step > 0 && began.elapsed() >= RESTRICTED_TIME {
                 let next = rounded(next, self.filter.before.unwrap_or((u64::MAX, 0)).min((head + 1, 0)));
                 rows.retain(|row: &Row| (row.moved.height, row.moved.index) >= next);
-                (end.next, end.time_ms) = (Some(next), 0);
+                end.next = Some(next);
+                end.time_ms = 0;
                 break;
             }
             if !is_restricted && (step + 1 == CANDIDATES.len() || end.examined >= EXAMINED_MAX) {
@@ -107,7 +110,8 @@ impl Scan {
         if rows.len() > PAGE_ROWS {
             rows.truncate(PAGE_ROWS);
             let last = &rows[PAGE_ROWS - 1].moved;
-            (end.next, end.time_ms) = (Some((last.height, last.index)), last.time_ms);
+            end.next = Some((last.height, last.index));
+            end.time_ms = last.time_ms;
         }
         Ok((rows, end))
     }
@@ -158,7 +162,7 @@ fn rounded(cursor: (u64, u32), start: (u64, u32)) -> (u64, u32) {
 
 /// Criteria that every match meets, and that a node can test without tags.
 fn candidates(filter: &Filter) -> LineFilter {
-    let money = Vec::from_iter(LineKind::ALL.into_iter().filter(|kind| *kind != LineKind::Open));
+    let money: Vec<_> = LineKind::ALL.into_iter().filter(|kind| *kind != LineKind::Open).collect();
     let kinds = match (filter.state, filter.kind) {
         (Some(State::Pending | State::AwaitingApproval | State::PartlyCaptured | State::Expired), _) => {
             &[LineKind::Hold]

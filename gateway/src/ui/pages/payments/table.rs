@@ -29,7 +29,8 @@ pub fn table(visitor: &Visitor, rows: &[Row]) -> Markup {
 
 fn row(visitor: &Visitor, row: &Row) -> Markup {
     let Row { moved, summary, memo, .. } = row;
-    let (id, state) = (&moved.entry.request.id, summary.state);
+    let id = &moved.entry.request.id;
+    let state = summary.state;
     let link = format!("/request?id={id}");
     let why = &row.detail;
     let is_refund = row.kind == Some(LineKind::Refund) && moved.entry.outcome == Outcome::Committed;
@@ -74,14 +75,15 @@ fn parties(visitor: &Visitor, accounts: &[Account]) -> Markup {
             span title=(first) { (short) }
         }
         @if !others.is_empty() {
-            " " small title=(Vec::from_iter(others.iter().map(Account::as_str)).join(", ")) { "+" (others.len()) }
+            " " small title=(others.iter().map(Account::as_str).collect::<Vec<_>>().join(", ")) { "+" (others.len()) }
         }
     } }
 }
 
 /// What a request without visible lines is about.
 fn about(visitor: &Visitor, row: &Row) -> Markup {
-    let (entry, rights) = (&row.moved.entry, &visitor.caller.token.rights);
+    let entry = &row.moved.entry;
+    let rights = &visitor.caller.token.rights;
     let Some(transaction) = entry.request.transaction() else { return subject(visitor, entry) };
     let mut accounts = Vec::new();
     for account in entry.request.operation.managed_accounts().filter(|account| rights.sees(account)) {

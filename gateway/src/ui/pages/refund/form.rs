@@ -56,7 +56,7 @@ pub fn reviewed_amounts(entry: &Entry) -> String {
     let pair = |(step, (asset, units)): (Option<usize>, (Asset, Balance))| {
         format!("{}:{}", step.map(|step| step.to_string()).unwrap_or_default(), asset.show(units))
     };
-    Vec::from_iter(sums.into_iter().map(pair)).join(",")
+    sums.into_iter().map(pair).collect::<Vec<_>>().join(",")
 }
 
 impl RefundForm {
@@ -92,8 +92,10 @@ impl RefundForm {
     /// # Errors
     /// A field is invalid, or the visitor may not make this refund.
     pub async fn write<'a>(&self, visitor: &'a Visitor, remainder: &Remainder) -> Result<Write<'a>, Problem> {
-        let (id, payment) = (request_id(&self.id)?, request_id(&self.payment)?);
-        let (date, memo) = (day(Some(self.date.trim()).filter(|date| !date.is_empty()))?, self.memo.trim().to_owned());
+        let id = request_id(&self.id)?;
+        let payment = request_id(&self.payment)?;
+        let date = day(Some(self.date.trim()).filter(|date| !date.is_empty()))?;
+        let memo = self.memo.trim().to_owned();
         let mut amounts = self.amounts(remainder)?;
         let refund = |step, amount| NewStep::Reverse {
             request: payment.to_string(),
@@ -119,7 +121,7 @@ impl RefundForm {
             return Ok(write);
         }
         // The last one first: a seller gets the fee back before repaying the buyer.
-        let steps = Vec::from_iter(amounts.into_iter().rev().map(|(step, amount)| refund(step, Some(amount))));
+        let steps: Vec<_> = amounts.into_iter().rev().map(|(step, amount)| refund(step, Some(amount))).collect();
         Write::of(&visitor.caller, id, date, &steps, Form::Transaction).await
     }
 

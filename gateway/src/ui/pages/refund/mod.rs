@@ -76,7 +76,7 @@ async fn open(visitor: &Visitor, form: RefundForm) -> Result<Result<(RefundForm,
 async fn choose_capture(visitor: &Visitor, hold: &Hold) -> Result<Option<Response>, Problem> {
     let payment = lookup::payment(&visitor.caller, hold.id.as_str(), None).await?;
     let history = HoldHistory::of(&payment, &hold.id, payment.holds.get(&hold.id).unwrap_or(&hold.pending));
-    let captures = Vec::from_iter(history.captures().map(|row| row.entry.request.id.as_str()));
+    let captures: Vec<_> = history.captures().map(|row| row.entry.request.id.as_str()).collect();
     match captures[..] {
         [] => return Ok(None),
         [only] if history.has_all_captures() => {
@@ -110,7 +110,8 @@ async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result
             return Ok((problem.code(), form.draw(&visitor, &remainder, &notice)).into_response());
         }
     };
-    let (back, reviewed) = (url("/refund", &form.fields()), reviewed_amounts(&review.entry));
+    let back = url("/refund", &form.fields());
+    let reviewed = reviewed_amounts(&review.entry);
     let fields = &[form.fields(), vec![("reviewed", reviewed.as_str())]].concat();
     let confirmation = Confirmation { action: "/back", fields, label: "Confirm refund", back: ("Edit", &back) };
     let details = html! { dt { "Refund of" } dd { (request(&form.payment)) } (kept(&visitor, &remainder, &review)) };

@@ -45,7 +45,7 @@ impl Remainder {
         let lines = entry.lines(&[]);
         let is_numbered = entry.request.operation.has_steps() && entry.request.id.as_str() == payment;
         let may_refund = |part: &RefundablePart| rights.may_refund(&part.from, &part.to);
-        let all = Vec::from_iter(refundable.chunk_by(|one, next| one.step == next.step));
+        let all: Vec<_> = refundable.chunk_by(|one, next| one.step == next.step).collect();
         let visible =
             all.iter().filter(|parts| parts.iter().all(|part| rights.sees(&part.from) || rights.sees(&part.to)));
         let step = |parts: &&[RefundablePart]| {

@@ -12,7 +12,9 @@ const CLOCKS: [&str; 7] = ["%H:%M", "%H:%M:%S", "%H:%M:%S%.f", "%I:%M%p", "%I:%M
 /// A date, a time of day and a zone, in any order, of which one of the first two is enough. `today` and `yesterday` are
 /// those of the zone, and a time without a date is today's. `None` if it is anything else.
 pub fn to_iso(text: &str, now: Timestamp, local: &TimeZone) -> Option<String> {
-    let (mut date, mut clock, mut zone) = (Vec::new(), Vec::new(), None::<(String, TimeZone)>);
+    let mut date = Vec::new();
+    let mut clock = Vec::new();
+    let mut zone = None::<(String, TimeZone)>;
     for word in text.split_whitespace().flat_map(without_suffix) {
         match zone_of(word) {
             // Go prints both: `+0000 UTC`.
@@ -56,7 +58,8 @@ fn zone_of(word: &str) -> Option<(String, TimeZone)> {
     let word = if ["utc", "gmt", "z"].contains(&&*word.to_lowercase()) { "+00:00" } else { word };
     let word = if word.len() == 3 { format!("{word}00") } else { word.to_owned() };
     let offset = ["%z", "%:z"].iter().find_map(|format| strtime::parse(format, &word).ok()?.offset())?;
-    let (sign, minutes) = (if offset.is_negative() { '-' } else { '+' }, offset.seconds().abs() / 60);
+    let sign = if offset.is_negative() { '-' } else { '+' };
+    let minutes = offset.seconds().abs() / 60;
     Some((format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60), TimeZone::fixed(offset)))
 }
 

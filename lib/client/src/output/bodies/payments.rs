@@ -247,7 +247,8 @@ impl From<&Report> for StatementBody {
 impl From<&StatementHeader> for StatementBody {
     /// The balances and totals, without postings.
     fn from(header: &StatementHeader) -> Self {
-        let (came, went) = (header.asset.show(header.turnover.money_in), header.asset.show(header.turnover.money_out));
+        let came = header.asset.show(header.turnover.money_in);
+        let went = header.asset.show(header.turnover.money_out);
         Self { came, went, ..Self::from(&header.report(Vec::new())) }
     }
 }

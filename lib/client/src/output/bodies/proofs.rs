@@ -111,11 +111,13 @@ impl ReceiptBody {
 
     /// Builds the body of any receipt. It has no movements that the receipt hides.
     pub fn of(Found { entry, index, .. }: &Found, receipt: &AnyReceipt) -> Self {
-        let (id, outcome) = (entry.request.id.to_string(), entry.outcome.code().to_owned());
+        let id = entry.request.id.to_string();
+        let outcome = entry.outcome.code().to_owned();
         let request = match receipt.account() {
             None => EntryBody::from(entry),
             Some(_) => {
-                let (verb, date) = (entry.request.verb().to_owned(), entry.request.date.map(|date| date.to_string()));
+                let verb = entry.request.verb().to_owned();
+                let date = entry.request.date.map(|date| date.to_string());
                 let operation = OperationBody { verb, date, ..OperationBody::default() };
                 EntryBody { id: id.clone(), by: String::new(), outcome: outcome.clone(), operation }
             }

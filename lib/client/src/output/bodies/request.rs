@@ -146,7 +146,9 @@ impl From<&Shown> for RequestBody {
 
 impl From<&RefundablePart> for RefundableBody {
     fn from(RefundablePart { step, from, to, amount, refunded, .. }: &RefundablePart) -> Self {
-        let (from, to, refunded) = (from.to_string(), to.to_string(), amount.asset.show((*refunded).into()));
+        let from = from.to_string();
+        let to = to.to_string();
+        let refunded = amount.asset.show((*refunded).into());
         Self { step: *step, from, to, amount: amount.number(), refunded, asset: super::code(amount.asset) }
     }
 }

@@ -41,7 +41,8 @@ impl From<&Total> for TotalBody {
 impl TotalsBody {
     /// Builds the body of totals that were read, not attested.
     pub fn new(prefix: &Prefix, TotalsAt { height, date, totals }: &TotalsAt) -> Self {
-        let (totals, date) = (totals.rows().iter().map(Into::into).collect(), date.map(|day| day.to_string()));
+        let totals = totals.rows().iter().map(Into::into).collect();
+        let date = date.map(|day| day.to_string());
         Self { prefix: prefix.to_string(), height: *height, totals, date }
     }
 }

@@ -112,6 +112,6 @@ impl TurnoverReport {
         };
         let figures = [row.opening, Some(row.money_in), Some(row.money_out), row.closing()];
         let figures = figures.into_iter().flatten().map(|units| row.asset.show(units));
-        write_row(out, &Vec::from_iter([key, row.asset.code().to_owned()].into_iter().chain(figures)));
+        write_row(out, &[key, row.asset.code().to_owned()].into_iter().chain(figures).collect::<Vec<_>>());
     }
 }

@@ -112,7 +112,9 @@ impl From<&Execution> for WrittenBody {
 fn effect_bodies(entry: &Entry, effects: &[Effect]) -> Vec<EffectBody> {
     let steps = entry.request.transaction().map_or(&[][..], |transaction| &transaction.steps);
     let body = |Effect { step, part, from, to, amount }: &Effect| {
-        let (from, to, asset) = (from.to_string(), to.to_string(), super::code(amount.asset));
+        let from = from.to_string();
+        let to = to.to_string();
+        let asset = super::code(amount.asset);
         let forced = steps.get(usize::from(*step)).is_some_and(Step::is_forced).then_some(true);
         EffectBody { step: *step, part: *part, from, to, amount: amount.number(), asset, forced }
     };

@@ -43,7 +43,7 @@ impl AccountTypes {
             let invalid = |why: &str| {
                 usage_error(
                     "bad_argument",
-                    format!("account type {:?}: {why}", String::from_iter(rule.chars().take(100))),
+                    format!("account type {:?}: {why}", rule.chars().take(100).collect::<String>()),
                 )
             };
             let parts = rule.trim().split_once('=').filter(|(prefix, _)| !prefix.is_empty());

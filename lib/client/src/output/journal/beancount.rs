@@ -45,7 +45,8 @@ pub fn payment(out: &mut String, payment: &Payment, types: &AccountTypes) {
         for (key, value) in metadata.iter() {
             _ = writeln!(out, "  {}: {}", tag_name(key), quoted(value));
         }
-        let (number, code) = (part.amount.number(), code(part.amount.asset));
+        let number = part.amount.number();
+        let code = code(part.amount.asset);
         _ = writeln!(
             out,
             "  {}  {from_sign}{number} {code}\n  {}  {to_sign}{number} {code}",

@@ -68,19 +68,25 @@ pub enum Audience {
 /// One row for each movement of these payments.
 pub fn payments_csv(payments: &[Payment], audience: Audience) -> String {
     let has_metadata = payments.iter().any(|payment| !payment.metadata.is_empty());
-    let (writer, mut text) = (CsvWriter::new(audience, has_metadata), String::new());
+    let writer = CsvWriter::new(audience, has_metadata);
+    let mut text = String::new();
     writer.payment_header(&mut text);
-    payments.iter().for_each(|payment| writer.payment(&mut text, payment));
+    for payment in payments {
+        writer.payment(&mut text, payment);
+    }
     text
 }
 
 /// A statement over `span`, whose first and last rows are the opening and the closing balance.
 pub fn statement_csv(report: &Report, span: Span, audience: Audience) -> String {
     let has_metadata = report.movements().any(|posting| !posting.metadata.is_empty());
-    let (mut writer, mut text) = (CsvWriter::new(audience, has_metadata), String::new());
+    let mut writer = CsvWriter::new(audience, has_metadata);
+    let mut text = String::new();
     writer.posting_header(&mut text);
     writer.opening(&mut text, span, report.asset, report.opening);
-    report.movements().for_each(|posting| writer.posting(&mut text, posting, report.asset));
+    for posting in report.movements() {
+        writer.posting(&mut text, posting, report.asset);
+    }
     writer.closing(&mut text, span, report.asset, report.closing);
     text
 }

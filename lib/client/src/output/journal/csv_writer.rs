@@ -121,7 +121,7 @@ impl CsvWriter {
     }
 
     fn header(&self, out: &mut String, columns: &[&str]) {
-        write_row(out, &Vec::from_iter(columns.iter().copied().chain(self.has_metadata.then_some("metadata"))));
+        write_row(out, &columns.iter().copied().chain(self.has_metadata.then_some("metadata")).collect::<Vec<_>>());
     }
 
     fn balance(&self, out: &mut String, verb: &str, end: Option<When>, asset: Asset, balance: Balance) {
@@ -199,17 +199,18 @@ mod tests {
     use super::{Audience, BTreeMap, CsvWriter};
 
     proptest! {
-        #[test]
-        fn rows_are_escaped_like_those_made_from_json(text in "[-+=@ ;,\"\n.:_a0e1\u{202e}]{0,6}") {
-            let metadata = BTreeMap::from([("key".to_owned(), text.clone())]);
-            let object = json!({ "memo": text, "change": text, "metadata": metadata });
-            for audience in [Audience::Program, Audience::Spreadsheet] {
-                let (mut found, mut expected) = (String::new(), String::new());
-                CsvWriter::new(audience, true).row(&mut found, ["memo", "change"], [&text, &text], Some(&metadata));
-                let row = cells(object.as_object().expect("an object"), audience);
-                write_rows(&mut expected, &["memo", "change", "metadata"], &[row]);
-                prop_assert_eq!(found, expected);
+            #[test]
+            fn rows_are_escaped_like_those_made_from_json(text in "[-+=@ ;,\"\n.:_a0e1\u{202e}]{0,6}") {
+                let metadata = BTreeMap::from([("key".to_owned(), text.clone())]);
+                let object = json!({ "memo": text, "change": text, "metadata": metadata });
+                for audience in [Audience::Program, Audience::Spreadsheet] {
+                    let mut found = String::new();
+    let mut expected = String::new();
+                    CsvWriter::new(audience, true).row(&mut found, ["memo", "change"], [&text, &text], Some(&metadata));
+                    let row = cells(object.as_object().expect("an object"), audience);
+                    write_rows(&mut expected, &["memo", "change", "metadata"], &[row]);
+                    prop_assert_eq!(found, expected);
+                }
             }
         }
-    }
 }

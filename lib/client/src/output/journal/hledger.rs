@@ -81,7 +81,8 @@ pub fn payment(out: &mut String, payment: &Payment, types: &AccountTypes) {
             _ = write!(out, "    ; {}: {}", tag_name(key), visible(value).replace(',', ";"));
             end_line(out);
         }
-        let (number, commodity) = (part.amount.number(), commodity(part.amount.asset));
+        let number = part.amount.number();
+        let commodity = commodity(part.amount.asset);
         _ = writeln!(
             out,
             "    {}  {from_sign}{number}{commodity}\n    {}  {to_sign}{number}{commodity}",

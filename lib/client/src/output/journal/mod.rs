@@ -60,7 +60,8 @@ impl NodeClient {
         span: Span,
         mut progress: impl FnMut(u64, u64),
     ) -> Result<String, ApiError> {
-        let (mut stream, mut text) = (self.journal_stream(format, span, Audience::Program).await?, String::new());
+        let mut stream = self.journal_stream(format, span, Audience::Program).await?;
+        let mut text = String::new();
         while let Some(piece) = stream.next().await? {
             if stream.payment_count > most {
                 let why = format!("the period has more than {most} payments; choose a shorter one");

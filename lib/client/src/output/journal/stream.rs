@@ -87,7 +87,8 @@ impl NodeClient {
             Some(When::Day(number)) => Day::of_number(number),
             _ => None,
         };
-        let (unwritten, survey) = (Vec::new().into_iter(), AccountFacts::default());
+        let unwritten = Vec::new().into_iter();
+        let survey = AccountFacts::default();
         let today = self.calendar().await?.today();
         Ok(JournalStream {
             payments,
@@ -124,7 +125,7 @@ impl JournalStream {
     pub fn warnings(&self) -> Vec<String> {
         let warning =
             |prefix: &String| format!("no account in this journal starts with {prefix:?}, so its type was not used");
-        let mut warnings = Vec::from_iter(self.survey.unused_prefixes.iter().map(warning));
+        let mut warnings: Vec<_> = self.survey.unused_prefixes.iter().map(warning).collect();
         for (prefix, account) in &self.survey.partial_matches {
             warnings.push(format!(
                 "the type of {prefix:?} also applies to {account}; give that account its own type, or write \
@@ -148,7 +149,11 @@ impl JournalStream {
                 self.phase = Phase::Payments;
             }
             Phase::Survey(accounts) => match accounts.next().await? {
-                Some(accounts) => accounts.iter().for_each(|account| self.survey.add(account, &self.types)),
+                Some(accounts) => {
+                    for account in &accounts {
+                        self.survey.add(account, &self.types);
+                    }
+                }
                 None => {
                     match self.syntax {
                         Syntax::Hledger => {
@@ -165,7 +170,11 @@ impl JournalStream {
                 }
             },
             Phase::Declarations(accounts) => match accounts.next().await? {
-                Some(accounts) => accounts.iter().for_each(|account| self.declare_through(&mut out, account)),
+                Some(accounts) => {
+                    for account in &accounts {
+                        self.declare_through(&mut out, account);
+                    }
+                }
                 None => {
                     for (world, asset) in std::mem::take(&mut self.survey.worlds) {
                         self.declare(&mut out, &world, asset, self.opening_day());
@@ -260,10 +269,12 @@ fn has_opening(account: &SpanAccount) -> bool {
 fn opening(accounts: &[SpanAccount], date: Day) -> Payment {
     let mut parts = Vec::new();
     for SpanAccount { account, asset, opening, .. } in accounts.iter().filter(|account| has_opening(account)) {
-        let (asset, mut left) = (*asset, opening.unsigned_abs());
+        let asset = *asset;
+        let mut left = opening.unsigned_abs();
         // On a past day it may be more than one payment can move.
         while let Ok(amount) = Amount::new(u64::try_from(left).unwrap_or(u64::MAX).min(Amount::MAX)) {
-            let (account, world) = (account.clone(), Account::world(asset));
+            let account = account.clone();
+            let world = Account::world(asset);
             let (from, to) = if *opening < 0 { (account, world) } else { (world, account) };
             parts.push(Part {
                 from,

@@ -39,7 +39,9 @@ impl PageCursor {
         let mut fields = text.split('-').map(|field| u64::from_str_radix(field, 16).ok());
         let mut next = || fields.next().flatten();
         let mut read = || {
-            let (height, day, position) = (next()?, next()?.try_into().ok()?, next()?);
+            let height = next()?;
+            let day = next()?.try_into().ok()?;
+            let position = next()?;
             Some(Self { height, row: RowCursor { day, position, skip: next()?.try_into().ok()? } })
         };
         read().filter(|cursor| cursor.encode(account, span) == text).ok_or_else(invalid)
@@ -55,7 +57,8 @@ mod tests {
         let [shop, fees] = ["shop", "fees"].map(|name| Account::parse(name).expect("a name"));
         let since = |when| Span { from: Some(when), to: None };
         let cursor = PageCursor { height: 9, row: RowCursor { day: 20_261_130, position: u64::MAX, skip: 2 } };
-        let (span, text) = (since(When::Time(5)), cursor.encode(&shop, since(When::Time(5))));
+        let span = since(When::Time(5));
+        let text = cursor.encode(&shop, since(When::Time(5)));
         assert_eq!(PageCursor::parse(&text, &shop, since(When::Time(6))), Ok(cursor), "a relative time moves");
         assert_eq!(PageCursor::parse(&text, &fees, span), Err(invalid()));
         assert_eq!(PageCursor::parse(&text, &shop, since(When::Height(5))), Err(invalid()));

@@ -115,7 +115,8 @@ impl Pages {
     }
 
     fn fetch(&self, part: ReportPart) -> Next {
-        let (client, query) = (self.client.clone(), self.query(part));
+        let client = self.client.clone();
+        let query = self.query(part);
         Next::Fetching(Fetch(tokio::spawn(async move { client.later_page(&query).await })))
     }
 

@@ -78,7 +78,8 @@ fn moved(account: &Account, block: &Block, held: &mut Holds) -> Vec<Moved> {
         let pending = hold.as_ref().map(|(pending, _)| pending);
         accounts_named(&entry.request.operation, pending, |other| is_named |= other == account);
         if is_named {
-            let (height, time_ms) = (block.header.height, block.header.time_ms);
+            let height = block.header.height;
+            let time_ms = block.header.time_ms;
             found.push(Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() });
         }
     }
@@ -86,7 +87,9 @@ fn moved(account: &Account, block: &Block, held: &mut Holds) -> Vec<Moved> {
 }
 
 fn postings(name: &str, opening: i128, blocks: &[Block]) -> Vec<Posting> {
-    let (mut found, mut held, account) = (Vec::new(), Holds::new(), account(name));
+    let mut found = Vec::new();
+    let mut held = Holds::new();
+    let account = account(name);
     for moved in blocks.iter().flat_map(|block| moved(&account, block, &mut held)) {
         post(&account, &moved, |posting| found.push(posting));
     }
@@ -128,7 +131,8 @@ fn every_request_that_names_the_account_has_a_posting() {
 fn balance_mismatch_is_corruption() {
     let error = differs(&account("a"), Asset::new("EUR", 2).expect("an asset"), 66, 65, 1);
     assert_eq!((error.kind, error.code.as_str()), (FailKind::Corruption, "balance_differs"));
-    assert!(error.message.contains("0.66 EUR") && error.message.contains("0.65"), "{}", error.message);
+    assert!(error.message.contains("0.66 EUR"), "{}", error.message);
+    assert!(error.message.contains("0.65"), "{}", error.message);
 }
 
 pub(super) fn amount(value: u64) -> Money {
@@ -155,7 +159,9 @@ pub(super) fn push(state: &mut State, time_ms: u64, operations: Vec<(String, Ope
 fn each_movement_has_its_memo_and_counterpart() {
     let (mut state, _) = State::new(&blocks()[0]).expect("a state");
     let hold = || RequestId::parse("p").expect("an id");
-    let (from, to, held) = (account("a"), account("b"), amount(40));
+    let from = account("a");
+    let to = account("b");
+    let held = amount(40);
     let operations = [
         ("o", Operation::Open { account: account("b"), asset: Asset::NONE, overdraft: 0 }),
         ("p", Operation::Pending { from, to, amount: held, timeout_ms: 9, memo: "room".to_owned(), four_eyes: false }),
@@ -208,7 +214,9 @@ fn operation() -> impl Strategy<Value = Operation> {
             Operation::Linked { legs: legs.into_iter().map(|(from, to, value)| leg(from, to, value, "")).collect() }
         }),
         (moved(), 1_u64..5).prop_map(|((from, to, value), timeout_ms)| {
-            let (from, to, amount) = (account(from), account(to), amount(value));
+            let from = account(from);
+            let to = account(to);
+            let amount = amount(value);
             Operation::Pending { from, to, amount, timeout_ms, memo: String::new(), four_eyes: false }
         }),
         (hold(), 0_u64..60).prop_map(|(pending, value)| {
@@ -225,11 +233,11 @@ proptest! {
         batches in prop::collection::vec(prop::collection::vec(operation(), 1..8), 1..8),
     ) {
         let (mut state, _) = State::new(&blocks()[0]).expect("a state");
-        let (mut ids, mut time_ms, mut made) = (0.., 2, vec![blocks().remove(0)]);
-        for batch in batches {
+        let mut ids = 0..;
+        let mut made = vec![blocks().remove(0)];
+        for (time_ms, batch) in (2..).zip(batches) {
             let named = batch.into_iter().map(|operation| (format!("r{}", ids.next().expect("no end")), operation));
             made.push(push(&mut state, time_ms, named.collect()));
-            time_ms += 1;
         }
         for name in ["a", "b", "world"] {
             let last = postings(name, 0, &made).last().map_or(0, |posting| posting.balance);

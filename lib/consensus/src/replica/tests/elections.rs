@@ -38,7 +38,9 @@ fn quiet_ticks_count_down_to_the_next_action() {
 fn quiet_ticks_do_not_delay_check_quorum() {
     let mut net = Net::new(3);
     net.elect(0);
-    (1..3).for_each(|node| net.isolate(node));
+    for node in 1..3 {
+        net.isolate(node);
+    }
     let mut ticks = 0;
     while net.role(0) == Role::Leader {
         // The tick that ends its leadership is never counted as quiet.
@@ -73,7 +75,9 @@ fn even_cluster_needs_more_than_half() {
         [(2, 1, false), (2, 2, true), (4, 2, false), (4, 3, true), (6, 3, false), (6, 4, true)]
     {
         let mut net = Net::new(members);
-        (alive..members).for_each(|node| net.isolate(node));
+        for node in alive..members {
+            net.isolate(node);
+        }
         net.elect(0);
         assert_eq!(net.role(0) == Role::Leader, elected, "{alive} of {members}");
     }

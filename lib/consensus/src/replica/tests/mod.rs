@@ -89,7 +89,9 @@ impl Net {
             let (replica, output) = Replica::open(config, Durable { members, ..durable });
             net.nodes.push(replica);
             net.absorb(node, output);
-            tail.into_iter().for_each(|index| net.step(node, Input::Checked(index)));
+            for index in tail {
+                net.step(node, Input::Checked(index));
+            }
         }
         net
     }
@@ -200,7 +202,9 @@ impl Net {
             self.tick(*other, TIMERS.election_ticks_min);
         }
         self.elect(node);
-        others.into_iter().for_each(|other| self.step(other, Input::Eligible(true)));
+        for other in others {
+            self.step(other, Input::Eligible(true));
+        }
     }
 
     /// Blocks all links to and from a node.

@@ -19,7 +19,9 @@ fn record_of_an_older_term_is_not_committed_by_counting() {
         }
     }
     let vote = net.hung[0].take().unwrap();
-    vote.into_iter().for_each(|output| net.durable(0, output));
+    for output in vote {
+        net.durable(0, output);
+    }
     net.deliver_if(|_, _, message| !no_op(message));
     assert_eq!((net.role(0), net.term(0)), (Role::Leader, 4));
     for _ in 0..5 {
@@ -157,7 +159,10 @@ fn old_records_are_loaded_in_chunks() {
     ahead.committed = 20;
     ahead.tail = Vec::new();
     let logs = vec![ahead.clone(), ahead, Durable::default()];
-    let mut net = Net::on(logs, |config| (config.cache_bytes_max, config.chunk_bytes_max) = (0, 100));
+    let mut net = Net::on(logs, |config| {
+        config.cache_bytes_max = 0;
+        config.chunk_bytes_max = 100;
+    });
     net.isolate(2);
     net.elect(0);
     net.cut.clear();
@@ -325,7 +330,9 @@ fn commit_notification_gets_no_redundant_reply() {
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [2, 2, 2]);
     assert_eq!(answers.take(), 2, "each replies to the record, but not to its commit");
     // A heartbeat always gets a reply, and a probe gets one at once.
-    (0..TIMERS.heartbeat_ticks).for_each(|_| net.step(0, Input::Tick));
+    for _ in 0..TIMERS.heartbeat_ticks {
+        net.step(0, Input::Tick);
+    }
     net.deliver_if(count);
     assert_eq!(answers.take(), 2);
     net.step(0, Input::LinkReset(id(1)));
@@ -335,7 +342,9 @@ fn commit_notification_gets_no_redundant_reply() {
     net.propose(0);
     net.deliver_if(|from, _, message| from != id(1) || !message.kind().starts_with("append-reply"));
     assert_eq!(net.nodes[0].status().peers[0].matched, 2);
-    (0..TIMERS.heartbeat_ticks).for_each(|_| net.step(0, Input::Tick));
+    for _ in 0..TIMERS.heartbeat_ticks {
+        net.step(0, Input::Tick);
+    }
     net.deliver();
     assert_eq!(net.nodes[0].status().peers[0].matched, 3);
 }
@@ -397,7 +406,9 @@ fn deferred_commit_index_is_sent_with_the_next_append_or_tick() {
     net.deliver();
     net.step(0, Input::Tick);
     net.in_flight.clear();
-    (0..TIMERS.heartbeat_ticks).for_each(|_| net.step(0, Input::Tick));
+    for _ in 0..TIMERS.heartbeat_ticks {
+        net.step(0, Input::Tick);
+    }
     net.deliver();
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [10, 10, 10]);
 }
@@ -411,7 +422,7 @@ fn skipped_ticks_hasten_a_heartbeat_and_no_timeout() {
             net.step(node, Input::TicksSkipped(u32::MAX));
             net.step(node, Input::Tick);
         }
-        let sent = Vec::from_iter(net.in_flight.iter().map(|(from, to, _)| (*from, *to)));
+        let sent: Vec<_> = net.in_flight.iter().map(|(from, to, _)| (*from, *to)).collect();
         assert_eq!(sent, [(id(0), id(1)), (id(0), id(2))]);
         net.deliver();
     }

@@ -38,7 +38,8 @@ fn successor_takes_over_without_a_tick() {
         net.deliver();
         assert_eq!(leader(&net), Some(1), "{members} members");
         assert_eq!((net.term(1), notified(&net)), (2, vec![id(1)]));
-        assert!(net.nodes[1].status().can_propose && !failed(&net));
+        assert!(net.nodes[1].status().can_propose);
+        assert!(!failed(&net));
         assert!((0..members).all(|node| net.nodes[node].status().leader == Some(id(1))));
     }
 }
@@ -46,7 +47,9 @@ fn successor_takes_over_without_a_tick() {
 #[test]
 fn transfer_refuses_proposals_and_waits_until_the_successor_is_durable() {
     let mut net = led(3);
-    [1, 2].into_iter().for_each(|node| net.hang_disk(node));
+    for node in [1, 2] {
+        net.hang_disk(node);
+    }
     net.propose(0);
     net.deliver();
     net.step(0, Input::TransferLeadership(None));
@@ -66,7 +69,9 @@ fn transfer_refuses_proposals_and_waits_until_the_successor_is_durable() {
 fn transfer_without_a_successor_fails() {
     for members in [1, 3] {
         let mut net = led(members);
-        (1..members).for_each(|node| net.isolate(node));
+        for node in 1..members {
+            net.isolate(node);
+        }
         net.tick(0, TIMERS.election_ticks_max - 1); // almost deposed
         let lonely = members == 1;
         net.step(0, Input::TransferLeadership(None));
@@ -80,8 +85,11 @@ fn transfer_times_out_and_the_leader_stays() {
     let mut net = led(3);
     net.step(0, Input::TransferLeadership(None));
     for _ in 0..TIMERS.election_ticks_max {
-        assert!(!failed(&net) && !net.nodes[0].status().can_propose);
-        (0..3).for_each(|node| net.step(node, Input::Tick));
+        assert!(!failed(&net));
+        assert!(!net.nodes[0].status().can_propose);
+        for node in 0..3 {
+            net.step(node, Input::Tick);
+        }
         net.deliver_if(|_, _, message| message.kind() != "timeout-now");
     }
     assert!(failed(&net));
@@ -212,7 +220,9 @@ fn successor_that_loses_falls_back_to_ordinary_elections() {
     net.deliver_if(|_, _, message| message.kind() != "transfer-vote"); // as if no peer supported it
     assert_eq!((net.role(1), net.term(1)), (Role::Candidate, 2));
     for _ in 0..3 * TIMERS.election_ticks_max {
-        (0..3).for_each(|node| net.step(node, Input::Tick));
+        for node in 0..3 {
+            net.step(node, Input::Tick);
+        }
         net.deliver_if(|_, _, message| message.kind() != "transfer-vote");
     }
     let leader = leader(&net).expect("an ordinary election");
@@ -268,7 +278,8 @@ fn leader_stays_if_the_target_does_not_take_over() {
     net.step(1, Input::Eligible(false));
     net.step(0, Input::TransferLeadership(Some(id(1))));
     for _ in 0..TIMERS.election_ticks_max {
-        assert!(!failed(&net) && !net.nodes[0].status().can_propose);
+        assert!(!failed(&net));
+        assert!(!net.nodes[0].status().can_propose);
         net.tick_all(1);
     }
     assert!(failed(&net));
@@ -290,7 +301,8 @@ fn transfer_to_an_ineligible_target_fails_at_once() {
     for (mut net, target) in [(silent, 1), (learner, 1), (led(3), 6), (led(3), 0)] {
         let term = net.term(0);
         net.step(0, Input::TransferLeadership(Some(id(target))));
-        assert!(failed(&net) && net.nodes[0].status().can_propose, "{target}");
+        assert!(failed(&net), "{target}");
+        assert!(net.nodes[0].status().can_propose, "{target}");
         net.deliver();
         assert_eq!((leader(&net), net.term(0), notified(&net)), (Some(0), term, vec![]));
     }

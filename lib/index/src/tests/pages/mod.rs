@@ -73,7 +73,9 @@ impl<S: Source> Reader<'_, S> {
         start: StatementStart,
         limit: u32,
     ) -> (StatementFigures, Vec<PostingRow>) {
-        let ((figures, first), mut all, mut last_balance) = (self.open(name, filter, start, limit), Vec::new(), None);
+        let (figures, first) = self.open(name, filter, start, limit);
+        let mut all = Vec::new();
+        let mut last_balance = None;
         for page in self.pages(first) {
             let ReportRows::Postings { rows, balance } = page else { panic!("{page:?}") };
             assert!(rows.len() <= limit as usize);
@@ -141,8 +143,8 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
     }
     for posting in postings.iter_mut().filter(|posting| posting.change != 0 && posting.reverses.is_none()) {
         let Some(total) = state.returned(posting.pending.as_ref().unwrap_or(&posting.id)) else { continue };
-        let (paid, payer) =
-            (posting.change.unsigned_abs() as u64, posting.counterpart.as_ref().filter(|_| posting.change > 0));
+        let paid = posting.change.unsigned_abs() as u64;
+        let payer = posting.counterpart.as_ref().filter(|_| posting.change > 0);
         let own = model.returned_to(payer.unwrap_or(name), &posting.id, posting.leg);
         let (units, by) = match posting.pending.as_ref().map(|hold| state.pendings().get(hold).unwrap()) {
             None => (own, &total.by),
@@ -189,7 +191,8 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
 }
 
 fn random_span(model: &Model<'_>, random: &mut Random) -> Span {
-    let (by_days, days) = (random.one_in(2), (random.time_ms - NOON) / DAY + 12);
+    let by_days = random.one_in(2);
+    let days = (random.time_ms - NOON) / DAY + 12;
     let mut ends = [0, 0].map(|_| random.below(if by_days { days } else { model.head() + 1 }));
     ends.sort_unstable();
     let when = |end| if by_days { When::Day(Day::of(NOON - 6 * DAY + end * DAY).number()) } else { When::Height(end) };
@@ -197,8 +200,8 @@ fn random_span(model: &Model<'_>, random: &mut Random) -> Span {
 }
 
 fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut Random) {
-    let (name, filter) =
-        (random.pick(&random.accounts()), random.pick(&[PostingFilter::All, PostingFilter::Movements]));
+    let name = random.pick(&random.accounts());
+    let filter = random.pick(&[PostingFilter::All, PostingFilter::Movements]);
     let (opening, postings) = expected_postings(model, reader.source, &name, reader.span);
     let changes = || postings.iter().map(|posting| posting.change);
     let turnover = Turnover {
@@ -208,8 +211,9 @@ fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut 
         money_out: changes().map(|change| -change.min(0)).sum(),
     };
     let selected = postings.iter().filter(|posting| filter == PostingFilter::All || posting.change != 0);
-    let expected = Vec::from_iter(selected.cloned().map(PostingRow::from));
-    let (count, limit) = (expected.len() as u64, random.pick(&[1, 3, PAGE_ROWS_MAX]));
+    let expected: Vec<_> = selected.cloned().map(PostingRow::from).collect();
+    let count = expected.len() as u64;
+    let limit = random.pick(&[1, 3, PAGE_ROWS_MAX]);
     let context = format!("{name} {filter:?} {:?} at {:?}", reader.span, reader.height);
 
     let (figures, rows) = reader.statement(name.as_str(), filter, FIRST, limit);
@@ -222,7 +226,8 @@ fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut 
         assert_eq!(format!("{:?}", Posting::try_from(row).unwrap()), format!("{posting:?}"), "changed on the wire");
     }
 
-    let (rows, until) = (random.below(8), random.below(count + 3));
+    let rows = random.below(8);
+    let until = random.below(count + 3);
     let mut starts = vec![
         (StatementStart::Newest { rows }, count.saturating_sub(rows)),
         (StatementStart::Window { until: Some(until), rows }, until.min(count).saturating_sub(rows)),
@@ -246,7 +251,7 @@ fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut 
 }
 
 fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut Random) {
-    let mut all = Vec::from_iter(requests(model, reader.source, None, reader.span).0.iter().flat_map(payments_of));
+    let mut all: Vec<_> = requests(model, reader.source, None, reader.span).0.iter().flat_map(payments_of).collect();
     all.sort_by_key(|payment| payment.date);
     let name = random.one_in(2).then(|| random.pick(&random.accounts()));
     let with_own_legs = |mut payment: Payment| {
@@ -255,9 +260,9 @@ fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut R
     };
     let limit = random.pick(&[2, PAGE_ROWS_MAX]);
     let page = PaymentsPage { account: name.as_ref().map(ToString::to_string), limit, ..PaymentsPage::default() };
-    let expected = Vec::from_iter(all.iter().cloned().filter_map(with_own_legs));
+    let expected: Vec<_> = all.iter().cloned().filter_map(with_own_legs).collect();
     assert_eq!(reader.payments(page.clone()), expected, "{page:?} {:?}", reader.span);
-    let tagged = Vec::from_iter(expected.into_iter().filter(|row| !row.metadata.is_empty()));
+    let tagged: Vec<_> = expected.into_iter().filter(|row| !row.metadata.is_empty()).collect();
     assert_eq!(reader.payments(PaymentsPage { with_metadata: true, ..page }), tagged);
 
     let mut first_payments = BTreeMap::new();
@@ -266,19 +271,24 @@ fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut R
             first_payments.entry(name.clone()).or_insert(payment.date.number());
         }
     }
-    let mut expected = Vec::from_iter(random.accounts().iter().map(|name| {
-        let opening = model.movements(Some(name), reader.span, None).1.before;
-        (name.to_string(), opening, first_payments.get(name).copied())
-    }));
+    let mut expected: Vec<_> = random
+        .accounts()
+        .iter()
+        .map(|name| {
+            let opening = model.movements(Some(name), reader.span, None).1.before;
+            (name.to_string(), opening, first_payments.get(name).copied())
+        })
+        .collect();
     expected.retain(|(_, opening, first_payment)| *opening != 0 || first_payment.is_some());
     expected.sort();
     let ReportRows::Accounts(rows) = reader.page(ReportPart::Accounts { after: None }).rows else { panic!() };
-    assert_eq!(Vec::from_iter(rows.into_iter().map(|row| (row.account, row.opening, row.first_payment))), expected);
+    assert_eq!(rows.into_iter().map(|row| (row.account, row.opening, row.first_payment)).collect::<Vec<_>>(), expected);
 }
 
 /// Through the metadata index, with inherited pairs.
 fn compare_metadata_search(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut Random) {
-    let (metadata, mut expected) = (vec![random.pair()], Vec::new());
+    let metadata = vec![random.pair()];
+    let mut expected = Vec::new();
     for moved in requests(model, reader.source, None, reader.span).0 {
         let date = moved.entry.request.date.unwrap_or(Day::of(moved.time_ms)).number();
         let lines =
@@ -290,11 +300,11 @@ fn compare_metadata_search(reader: &Reader<'_, View>, model: &Model<'_>, random:
     let legs = |PaymentRow { request, legs, .. }| {
         legs.into_iter().map(move |leg| (request.day, request.id.clone(), leg.amount.0))
     };
-    assert_eq!(Vec::from_iter(reader.payments(page.clone()).into_iter().flat_map(legs)), expected, "{page:?}");
+    assert_eq!(reader.payments(page.clone()).into_iter().flat_map(legs).collect::<Vec<_>>(), expected, "{page:?}");
 
     // Every request with the pair is listed once, as a payment or as another request.
     let rows = |page| if let ReportRows::OtherRequests(rows) = page { rows } else { panic!("{page:?}") };
-    let others = Vec::from_iter(reader.pages(ReportPart::OtherRequests(page.clone())).into_iter().flat_map(rows));
+    let others: Vec<_> = reader.pages(ReportPart::OtherRequests(page.clone())).into_iter().flat_map(rows).collect();
     assert!(others.is_sorted_by(|one, next| (one.height, one.index) < (next.height, next.index)));
     let (key, value) = &page.metadata[0];
     for name in random.accounts() {
@@ -377,7 +387,7 @@ fn history_pages_in_both_directions_equal_the_statement() {
         for is_reverse in [false, true] {
             let page = |after| history(&view, name, is_reverse, after, 3);
             let pages = std::iter::successors(Some(page(None)), |(_, next)| next.map(|next| page(Some(next))));
-            assert_eq!(Vec::from_iter(pages.flat_map(|(rows, _)| rows)), expected, "{name}");
+            assert_eq!(pages.flat_map(|(rows, _)| rows).collect::<Vec<_>>(), expected, "{name}");
             let end = if is_reverse { (0, 0) } else { (u64::MAX, u32::MAX) };
             assert_eq!(page(Some(end)), (Vec::new(), None));
             expected.reverse();
@@ -387,7 +397,8 @@ fn history_pages_in_both_directions_equal_the_statement() {
 
 /// `chain` is a [`busy_chain`].
 fn check_cost_of_short_reads(chain: &IndexedChain) {
-    let (id, sink) = (|| "1-2000".to_owned(), TestSink::new(usize::MAX));
+    let id = || "1-2000".to_owned();
+    let sink = TestSink::new(usize::MAX);
     let at = IndexQuery::EntryAt { height: 2, index: 2_000 };
     for query in [at, IndexQuery::Entries(vec![id(), "none".to_owned(), id()]), IndexQuery::Details(id())] {
         let source = Counting(chain.view(), Cell::new(0));
@@ -398,7 +409,8 @@ fn check_cost_of_short_reads(chain: &IndexedChain) {
             other => panic!("{other:?}"),
         };
         assert_eq!((row.header, row.entry), (chain.blocks[2].header.encode(), chain.blocks[2].entries[2_000].encode()));
-        assert!(source.0.chunks.loads() <= 2 && source.0.chunks.unpacked_bytes() < 2_200, "{query:?}");
+        assert!(source.0.chunks.loads() <= 2, "{query:?}");
+        assert!(source.0.chunks.unpacked_bytes() < 2_200, "{query:?}");
     }
     for (height, index, expected) in [(2, 3_000, "unknown_request"), (u64::MAX, 0, "unknown_block")] {
         assert_eq!(code(&chain.last(&NodeRequest::EntryAt { height, index })).1, expected);
@@ -406,7 +418,8 @@ fn check_cost_of_short_reads(chain: &IndexedChain) {
 
     let source = Counting(chain.view(), Cell::new(0));
     let (rows, next) = history(&source, "alice", true, Some((2, 100)), 20);
-    assert!(rows.iter().map(|row| row.balance).eq((3_081..=3_100).rev()) && next == Some((2, 80)));
+    assert!(rows.iter().map(|row| row.balance).eq((3_081..=3_100).rev()));
+    assert!(next == Some((2, 80)));
     assert!(source.1.get() < 70, "{} reads for 20 rows from the middle of a block", source.1.get());
 }
 
@@ -417,7 +430,8 @@ fn page_of_a_busy_account_reads_only_its_own_chunks() {
     for span in [(Some(When::Height(1)), None), days(NOON - DAY, NOON)] {
         for until in [50, 1_520, 9_000, 17_000, 18_000] {
             let view = chain.view();
-            let (reader, start) = (reader(&view, span), StatementStart::Window { until: Some(until), rows: 50 });
+            let reader = reader(&view, span);
+            let start = StatementStart::Window { until: Some(until), rows: 50 };
             let (figures, first) = reader.open("alice", PostingFilter::Movements, start, 50);
             assert_eq!((figures.turnover.money_in, figures.left_out), (18_000, until - 50));
             assert!(figures.chart.len() <= 2_002, "{}", figures.chart.len());
@@ -456,7 +470,9 @@ fn digests_give_the_figures_of_single_requests() {
     // Two days of blocks. Some are dated to the second day in advance, and some back to it or to the first.
     for (block, (booked, value_date)) in [(0, 0), (0, 1), (1, 1), (2, 1), (2, 0), (2, 2)].into_iter().enumerate() {
         let payment = |index| {
-            let (account, amount, memo) = (account("alice"), money(1 + random.below(900)), String::new());
+            let account = account("alice");
+            let amount = money(1 + random.below(900));
+            let memo = String::new();
             let operation = match random.one_in(2) {
                 true => Operation::Credit { account, amount, memo },
                 false => Operation::Debit { account, amount, memo },
@@ -465,14 +481,17 @@ fn digests_give_the_figures_of_single_requests() {
         };
         chain.push(NOON + booked * DAY, (0..1_000).map(payment).collect());
     }
-    let (view, alice) = (chain.view(), account("alice"));
+    let view = chain.view();
+    let alice = account("alice");
     for (span, height) in [((None, None), 6), (days(NOON, NOON + 2 * DAY), 6), (days(NOON + DAY, NOON + DAY), 4)] {
         let model = Model::new(&chain.blocks[..=height], &chain.states[..=height]);
         let around = model.movements(Some(&alice), span, None).1;
-        let mut all = Vec::from_iter(model.requests.iter().map(|booked| &booked.moved));
+        let mut all: Vec<_> = model.requests.iter().map(|booked| &booked.moved).collect();
         all.retain(|moved| has_day(span, model.listed_day(moved)));
         let mut lines = 0;
-        all.iter().for_each(|moved| post(&alice, moved, |_| lines += 1));
+        for moved in &all {
+            post(&alice, moved, |_| lines += 1);
+        }
         let reader = Reader { source: &view, span, height: Some(height as u64) };
         let (figures, rows) = reader.statement("alice", PostingFilter::All, FIRST, PAGE_ROWS_MAX);
         let money_in = rows.iter().map(|row| row.change.max(0)).sum();
@@ -489,12 +508,15 @@ fn digests_give_the_figures_of_single_requests() {
 
     // The balances at the ends of the runs, as a chart sees them.
     let balances = |mut mentions: Mentions<'_>| {
-        let (mut all, mut balance) = (Vec::new(), 0);
+        let mut all = Vec::new();
+        let mut balance = 0;
         while mentions(&mut all).unwrap() {}
-        Vec::from_iter(all.iter().map(|mention| {
-            balance += mention.change;
-            balance
-        }))
+        all.iter()
+            .map(|mention| {
+                balance += mention.change;
+                balance
+            })
+            .collect::<Vec<_>>()
     };
     let chain_span = || Position(0)..=Position::end_of(6);
     let single = balances(Source::mentions(&view, &alice, chain_span(), false).unwrap());
@@ -514,7 +536,9 @@ fn captures_find_their_holds_without_a_lookup_each() {
         IndexedChain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests: 600, merge_segments: 2 });
     chain.push(NOON, vec![request("open", open("bob")), request("in", credit("alice", 640))]);
     let hold = |number| {
-        let (from, to, memo) = (account("alice"), account("bob"), format!("night {number}"));
+        let from = account("alice");
+        let to = account("bob");
+        let memo = format!("night {number}");
         let hold = Operation::Pending { from, to, amount: money(1), timeout_ms: DAY, memo, four_eyes: false };
         let metadata = Metadata::new([("note", "x".repeat(500)), ("terms", "y".repeat(500))]).unwrap();
         request(&format!("h{number}"), hold).with_metadata(metadata).unwrap()
@@ -534,7 +558,8 @@ fn captures_find_their_holds_without_a_lookup_each() {
     let reader = reader(&view, (None, None));
     let page = reader.page(reader.open("bob", PostingFilter::All, FIRST, PAGE_ROWS_MAX).1);
     let is_short = matches!(page.rows, ReportRows::Postings { rows, .. } if rows.len() < 1_281);
-    assert!(is_short && page.next.is_some(), "large rows make a shorter page");
+    assert!(is_short, "large rows make a shorter page");
+    assert!(page.next.is_some(), "large rows make a shorter page");
 }
 
 #[test]
@@ -545,7 +570,7 @@ fn closed_period_keeps_its_statement() {
     chain.push(NOON + 2 * DAY, vec![request("close", Operation::ClosePeriod { through: Day::of(NOON) })]);
     let statement = |chain: &IndexedChain| {
         let (figures, rows) = reader(&chain.view(), days(NOON, NOON)).statement("alice", PostingFilter::All, FIRST, 9);
-        (figures.turnover.lines, Vec::from_iter(rows.into_iter().map(|row| (row.request.id, row.refunded))))
+        (figures.turnover.lines, rows.into_iter().map(|row| (row.request.id, row.refunded)).collect::<Vec<_>>())
     };
     let closed = statement(&chain);
     assert_eq!(closed, (1, vec![("in".to_owned(), None)]));
@@ -571,17 +596,21 @@ pub fn newest_rows(source: &impl Source, name: &str, rows: u64) -> Vec<PostingRo
 #[test]
 fn names_are_paged_across_segments() {
     let (chain, random) = Random::chain(1, 24, SMALL);
-    let (view, mut names) = (chain.view(), Vec::<Account>::new());
+    let view = chain.view();
+    let mut names = Vec::<Account>::new();
     while let [first, rest @ ..] = &view.names_after(names.last(), 2).unwrap()[..] {
         names.extend([first].into_iter().chain(rest).cloned());
     }
-    assert!(names.len() > 6 && names.is_sorted() && names.iter().all(|name| random.accounts().contains(name)));
+    assert!(names.len() > 6);
+    assert!(names.is_sorted());
+    assert!(names.iter().all(|name| random.accounts().contains(name)));
     assert_eq!(names, view.names_after(None, 99).unwrap());
 }
 
 #[test]
 fn page_beyond_the_head_is_refused() {
-    let (chain, part) = (IndexedChain::begun(), ReportPart::Accounts { after: None });
+    let chain = IndexedChain::begun();
+    let part = ReportPart::Accounts { after: None };
     for height in [1, u64::MAX] {
         let request = NodeRequest::Report(Box::new(ReportQuery {
             from: None,

@@ -8,14 +8,14 @@ use super::*;
 
 #[test]
 fn what_moves_no_money_is_listed_on_its_local_day_around_both_midnights() {
-    let hours = if cases(0, 1) == 1 { Vec::from_iter(-11..=14) } else { vec![-11, -8, 9, 14] };
+    let hours = if cases(0, 1) == 1 { (-11..=14).collect::<Vec<_>>() } else { vec![-11, -8, 9, 14] };
     for (seed, offset_s) in (3..).zip(hours.into_iter().map(|hours| hours * 3_600).chain([20_700])) {
         println!("seed {seed}, offset {offset_s} s");
         let mut random = Random::new(seed);
         let mut chain = IndexedChain::with(&random.genesis(), Limits { flush_requests: 48, merge_segments: 2 });
         let in_utc = [2, 3, 4].map(|day| NOON - DAY / 2 + day * DAY);
         let local = in_utc.map(|midnight| midnight.saturating_add_signed(-i64::from(offset_s) * 1_000));
-        let mut times = Vec::from_iter(in_utc.into_iter().chain(local).flat_map(|midnight| [midnight - 1, midnight]));
+        let mut times: Vec<_> = in_utc.into_iter().chain(local).flat_map(|midnight| [midnight - 1, midnight]).collect();
         times.sort_unstable();
         for time_ms in times {
             random.time_ms = time_ms;

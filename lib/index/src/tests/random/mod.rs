@@ -97,7 +97,8 @@ impl Random {
     }
 
     fn leg(&mut self) -> Leg {
-        let (from, to) = (self.account(), self.account());
+        let from = self.account();
+        let to = self.account();
         Leg { amount: self.money(self.asset_of(&from), 30), from, to, memo: self.pick(&["", "rent"]).to_owned() }
     }
 
@@ -142,7 +143,8 @@ impl Random {
     }
 
     fn transaction(&mut self) -> Operation {
-        let (mut steps, mut originals) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut originals = Vec::new();
         for _ in 0..self.pick(&[1, 1, 2, 3]) {
             let memo = String::new();
             let step = match self.below(8) {

@@ -10,11 +10,13 @@ use crate::tests::{DAY, account, id};
 impl Random {
     /// `None` if chance has produced an invalid one.
     pub(super) fn wallet_operation(&mut self) -> Option<Operation> {
-        let (asset, memo, mut originals) = (self.assets[0], String::new, Vec::new());
+        let asset = self.assets[0];
+        let memo = String::new;
+        let mut originals = Vec::new();
         let steps = match self.below(20) {
             0..=1 => {
-                let (hold, from) =
-                    (id(&format!("w{}", self.sent.len())), self.pick(&[account("a"), Account::world(asset)]));
+                let hold = id(&format!("w{}", self.sent.len()));
+                let from = self.pick(&[account("a"), Account::world(asset)]);
                 self.wallet_holds.push(hold.clone());
                 let leg = Leg { from, to: account("b"), amount: self.money(asset, 40), memo: "stay".to_owned() };
                 let timeout_ms = self.pick(&[3 * DAY, 90 * DAY]);
@@ -22,7 +24,8 @@ impl Random {
             }
             2..=5 => vec![Step::PartialPost { hold: self.wallet_hold(), amount: self.money(asset, 5), memo: memo() }],
             6..=7 => {
-                let (hold, amount) = (self.wallet_hold(), self.money(asset, 30));
+                let hold = self.wallet_hold();
+                let amount = self.money(asset, 30);
                 let timeout_ms = self.pick(&[None, Some(1), Some(9 * DAY)]);
                 let adjust =
                     Step::Adjust { hold: hold.clone(), amount: Some(amount).filter(|_| !self.one_in(4)), timeout_ms };
@@ -83,7 +86,7 @@ impl Random {
         let asset = self.assets[0];
         let (from, to): (&[&str], _) =
             self.pick(&[(&["ab", "a"][..], "b"), (&["abc", "ab", "b"], "a"), (&["a", "b"], "ab"), (&["ab"], "a")]);
-        let mut from = Vec::from_iter(from.iter().copied().map(account));
+        let mut from: Vec<_> = from.iter().copied().map(account).collect();
         let amount = (!self.one_in(3)).then(|| self.money(asset, 60));
         from.extend((amount.is_some() && self.one_in(3)).then(|| Account::world(asset)));
         Step::Draw { from, to: account(to), amount, memo: self.pick(&["", "usage"]).to_owned() }

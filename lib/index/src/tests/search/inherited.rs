@@ -25,10 +25,12 @@ fn refund_of_a_hold_is_found_by_the_metadata_of_hold_and_capture() {
     let tagged = |name: &str, operation, key: &str| -> Request {
         request(name, operation).with_metadata(Metadata::new([(key, "7")]).unwrap()).unwrap()
     };
-    let (from, to, memo) = (account("alice"), account("world"), String::new);
+    let from = account("alice");
+    let to = account("world");
+    let memo = String::new;
     let hold = Operation::Pending { from, to, amount: money(40), timeout_ms: 9_000, memo: memo(), four_eyes: false };
-    let (hold, post) =
-        (tagged("hold", hold, "order"), Operation::Post { pending: id("hold"), amount: None, memo: memo() });
+    let hold = tagged("hold", hold, "order");
+    let post = Operation::Post { pending: id("hold"), amount: None, memo: memo() };
     let refund = Operation::Reverse { original: Box::new(Original::of(&hold)), amount: Some(money(5)), memo: memo() };
     let requests = [
         request("in", credit("alice", 100)),
@@ -72,7 +74,7 @@ fn indexed_search_equals_a_scan_of_all_lines() {
             let matching =
                 all.iter().rev().filter(|(entry, holds)| matcher.matches(entry, |id| RelatedHold::find(holds, id)));
             inheriting += matching.clone().filter(|(entry, _)| entry.request.metadata.is_empty()).count();
-            let expected = Vec::from_iter(matching.map(|(entry, _)| entry.request.id.to_string()));
+            let expected: Vec<_> = matching.map(|(entry, _)| entry.request.id.to_string()).collect();
             assert_eq!(
                 found(&chain, &NodeRequest::SearchLines(Box::new(query.clone().into()))),
                 expected,

@@ -36,7 +36,9 @@ fn pair(key: &str, value: &str) -> SearchQuery {
 #[test]
 fn text_matches_ids_accounts_memos_metadata_and_amounts_in_any_case() {
     let mut chain = chain(8);
-    let (from, to, memo) = (account("Shop"), account("world"), "Café GRÖSSE".to_owned());
+    let from = account("Shop");
+    let to = account("world");
+    let memo = "Café GRÖSSE".to_owned();
     let hold = Operation::Pending { from, to, amount: money(70), timeout_ms: 9_000, memo, four_eyes: false };
     chain.push(
         2,
@@ -66,7 +68,9 @@ fn scan_is_bounded_and_resumes_while_metadata_takes_one_read() {
     }
     let query = SearchQuery { text: "17".to_owned(), amount: None, author: Some("nobody".to_owned()), ..all() };
     let (first, end) = page(&chain, query.clone());
-    assert!(first.is_empty() && end.examined < 201_000 && end.time_ms == 4, "{end:?}");
+    assert!(first.is_empty(), "{end:?}");
+    assert!(end.examined < 201_000, "{end:?}");
+    assert_eq!(end.time_ms, 4, "{end:?}");
     let (_, rest) = page(&chain, SearchQuery { before: end.next, ..query });
     let requests: usize = chain.blocks.iter().map(|block| block.entries.len()).sum();
     assert_eq!((rest.next, end.examined + rest.examined), (None, requests as u64));
@@ -102,7 +106,7 @@ fn pairs_are_found_in_order_whether_or_not_their_rows_are_flushed() {
         }
         let (first, end) = page(&chain, SearchQuery { limit: 6, ..pair("channel", "web") });
         let (rest, _) = page(&chain, SearchQuery { before: end.next, ..pair("channel", "web") });
-        assert_eq!([first, rest].concat(), Vec::from_iter((0..20).rev().map(|number| format!("o{number}"))));
+        assert_eq!([first, rest].concat(), (0..20).rev().map(|number| format!("o{number}")).collect::<Vec<_>>());
         assert_eq!(page(&chain, pair("", "17")).0, ["o17"]);
     }
 }

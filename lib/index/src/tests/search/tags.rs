@@ -13,8 +13,10 @@ use crate::tests::{account, cases, credit, id, money, open, request};
 /// The ids of all pages. Only they may have been read.
 fn found(chain: &IndexedChain, clause: TagClause, patterns: &[&str]) -> Vec<String> {
     let mut tagged = TaggedSearch::from(LineSearch::from(SearchQuery { limit: 37, ..SearchQuery::default() }));
-    (tagged.clauses, tagged.patterns) = (vec![clause], patterns.iter().map(ToString::to_string).collect());
-    let (mut ids, mut examined) = (Vec::new(), 0);
+    tagged.clauses = vec![clause];
+    tagged.patterns = patterns.iter().map(ToString::to_string).collect();
+    let mut ids = Vec::new();
+    let mut examined = 0;
     loop {
         let (replies, NodeReply::Searched(end)) = chain.ask(&NodeRequest::SearchTagged(Box::new(tagged.clone())))
         else {
@@ -24,7 +26,8 @@ fn found(chain: &IndexedChain, clause: TagClause, patterns: &[&str]) -> Vec<Stri
             let NodeReply::Movements { rows } = reply else { continue };
             ids.extend(rows.iter().map(|row| Entry::decode(&row.entry).unwrap().request.id.to_string()));
         }
-        (tagged.search.query.before, examined) = (end.next, examined + end.examined);
+        tagged.search.query.before = end.next;
+        examined += end.examined;
         if end.next.is_none() {
             assert_eq!(examined, ids.len() as u64);
             return ids;
@@ -34,8 +37,10 @@ fn found(chain: &IndexedChain, clause: TagClause, patterns: &[&str]) -> Vec<Stri
 
 #[test]
 fn old_requests_are_found_across_windows_and_plain_transfers_have_no_rows() {
-    let (mut chain, memo) = (super::chain(1_024), String::new);
-    let (from, to) = (|| account("alice"), || account("shop:1"));
+    let mut chain = super::chain(1_024);
+    let memo = String::new;
+    let from = || account("alice");
+    let to = || account("shop:1");
     let pay = |name: &str, units| {
         request(name, Operation::Transfer { from: from(), to: to(), amount: money(units), memo: memo() })
     };
@@ -65,7 +70,9 @@ fn old_requests_are_found_across_windows_and_plain_transfers_have_no_rows() {
     chain.push(2, (0..130).map(|at| hold(&format!("h{at}"))).collect());
     let before = tag_bytes(&chain);
     chain.push(2, (0..130).map(|at| pay(&format!("p{at}"), 2)).collect());
-    (0..520).for_each(|at| chain.push(2, Vec::from_iter((at % 100 == 0).then(|| pay(&format!("q{at}"), 1)))));
+    for at in 0..520 {
+        chain.push(2, Vec::from_iter((at % 100 == 0).then(|| pay(&format!("q{at}"), 1))));
+    }
     assert_eq!(tag_bytes(&chain), before);
 
     let void = |at| request(&format!("v{at}"), Operation::Void { pending: id(&format!("h{at}")) });
@@ -122,7 +129,7 @@ fn expected(entry: &Entry, state: &State) -> Tags {
     if entry.outcome != Outcome::Committed {
         return Tags::REFUSED;
     }
-    let holds = Vec::from_iter(entry.ids().filter_map(|id| state.pendings().get(id)));
+    let holds: Vec<_> = entry.ids().filter_map(|id| state.pendings().get(id)).collect();
     let released = |status| holds.iter().any(|hold| hold.status == status && hold.posted == 0);
     let original = Original::of(&entry.request);
     let is_refunded = original.refundable(None).iter().any(|part| {
@@ -144,7 +151,7 @@ fn tags_follow_the_ledger_in_random_histories() {
             reindex_with_restarts(&mut chain);
         }
         let entries = chain.blocks.iter().flat_map(|block| &block.entries);
-        let all = Vec::from_iter(entries.map(|entry| (entry.request.id.to_string(), expected(entry, chain.state()))));
+        let all: Vec<_> = entries.map(|entry| (entry.request.id.to_string(), expected(entry, chain.state()))).collect();
         let unsure = BTreeSet::from_iter(found(&chain, (Tags::AMBIGUOUS | Tags::REFUNDED).without(Tags::NONE), &[]));
         for tag in [
             Tags::REFUSED,
@@ -161,7 +168,7 @@ fn tags_follow_the_ledger_in_random_histories() {
                     .filter(|(id, tags)| clause.admits(*tags | Tags::REFUNDED.when(unsure.contains(id))));
                 assert_eq!(
                     found(&chain, clause, &[]),
-                    Vec::from_iter(wanted.map(|(id, _)| id.clone())),
+                    wanted.map(|(id, _)| id.clone()).collect::<Vec<_>>(),
                     "seed {seed}: {clause:?}"
                 );
             }

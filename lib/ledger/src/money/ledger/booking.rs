@@ -27,7 +27,7 @@ impl Overlay<'_> {
         let hold = request.operation.ended_hold_of_single_verb().and_then(|id| self.holds.get(id)).cloned();
         let hold = hold.as_ref().map(HoldRef::from);
         let named = refused::holds(request, outcome).into_iter();
-        let named = BTreeMap::from_iter(named.filter_map(|id| Some((id, self.holds.get(id)?.clone()))));
+        let named: BTreeMap<_, _> = named.filter_map(|id| Some((id, self.holds.get(id)?.clone()))).collect();
         lines::of_request(
             request,
             outcome,

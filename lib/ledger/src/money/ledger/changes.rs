@@ -157,17 +157,22 @@ impl Ledger {
             effects;
         let mut details = Vec::new();
         let mut opens_accounts = false;
-        let accounts = Vec::from_iter(accounts.rows().iter().enumerate().map(|(position, (name, slot))| {
-            let number = slot.now().and_then(|_| self.registry.number(name, slot.number()));
-            if number.is_none() || slot.has_new_terms {
-                let existed = number.is_some();
-                let after = slot.now().filter(|_| slot.is_changed);
-                details.push(Detail { slot: position as u32, name: name.clone(), existed, after });
-                opens_accounts |= !existed && slot.is_changed;
-            }
-            let balance = slot.now().map_or(0, |now| now.balance);
-            AccountChange { balance, number, is_changed: slot.is_changed, keeps_salt: slot.keeps_salt }
-        }));
+        let accounts: Vec<_> = accounts
+            .rows()
+            .iter()
+            .enumerate()
+            .map(|(position, (name, slot))| {
+                let number = slot.now().and_then(|_| self.registry.number(name, slot.number()));
+                if number.is_none() || slot.has_new_terms {
+                    let existed = number.is_some();
+                    let after = slot.now().filter(|_| slot.is_changed);
+                    details.push(Detail { slot: position as u32, name: name.clone(), existed, after });
+                    opens_accounts |= !existed && slot.is_changed;
+                }
+                let balance = slot.now().map_or(0, |now| now.balance);
+                AccountChange { balance, number, is_changed: slot.is_changed, keeps_salt: slot.keeps_salt }
+            })
+            .collect();
         let opened = Vec::new();
         let mut changes = Changes {
             height,
@@ -193,7 +198,9 @@ impl Ledger {
     /// Applies the next block's changes. The caller maintains the ids and the state tree.
     pub fn apply(&mut self, changes: &Changes) {
         let finished = changes.finished_holds().map(|(id, _)| id);
-        finished.chain(changes.refunds.keys()).for_each(|id| self.evictable.push(changes.height, id));
+        for id in finished.chain(changes.refunds.keys()) {
+            self.evictable.push(changes.height, id);
+        }
         self.adopt_seeds(changes);
         let registry = &mut self.registry;
         let seed = changes.blinded.map(|(seed, _)| seed);
@@ -262,11 +269,15 @@ impl Ledger {
         {
             return Err(Violation::Changes("the accounts are numbered differently"));
         }
-        let mut unexplained = Vec::from_iter(changes.accounts.iter().map(|account| {
-            let before =
-                account.number.filter(|number| *number < count).map_or(0, |number| accounts.at(number).balance);
-            account.balance.wrapping_sub(before)
-        }));
+        let mut unexplained: Vec<_> = changes
+            .accounts
+            .iter()
+            .map(|account| {
+                let before =
+                    account.number.filter(|number| *number < count).map_or(0, |number| accounts.at(number).balance);
+                account.balance.wrapping_sub(before)
+            })
+            .collect();
         for &BookedLine { from, to, moved, .. } in &changes.lines {
             unexplained[from as usize] = unexplained[from as usize].wrapping_add(moved.into());
             unexplained[to as usize] = unexplained[to as usize].wrapping_sub(moved.into());

@@ -47,8 +47,16 @@ impl Ledger {
             match &request.operation {
                 // The common case, kept short.
                 Operation::Transfer { .. } => {}
-                Operation::Transaction(all) => all.hold_ids().chain(self.references(request)).for_each(&mut each),
-                _ => self.references(request).for_each(&mut each),
+                Operation::Transaction(all) => {
+                    for id in all.hold_ids().chain(self.references(request)) {
+                        each(id);
+                    }
+                }
+                _ => {
+                    for id in self.references(request) {
+                        each(id);
+                    }
+                }
             }
         }
     }

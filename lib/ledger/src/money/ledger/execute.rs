@@ -97,7 +97,7 @@ impl Ledger {
     ) -> Executed {
         let batch: Vec<R> = batch.into_iter().collect();
         // The rest is not generic, so that it is compiled once, and in this crate.
-        let batch = Vec::from_iter(batch.iter().map(Borrow::borrow));
+        let batch: Vec<_> = batch.iter().map(Borrow::borrow).collect();
         self.execute_all(context, fetched, parents, &batch, adjustments, root)
     }
 
@@ -305,8 +305,8 @@ impl<'a> Execution<'a> {
 fn with_default_dates<'a>(requests: &[&'a Request], day: Option<Day>, then: impl FnOnce(&[&Request])) {
     let Some(day) = day else { return then(requests) };
     let with_date = |request: &&'a Request| request.dated_by_default(day).map_or(Cow::Borrowed(*request), Cow::Owned);
-    let dated = Vec::from_iter(requests.iter().map(with_date));
-    then(&Vec::from_iter(dated.iter().map(Cow::as_ref)));
+    let dated: Vec<_> = requests.iter().map(with_date).collect();
+    then(&dated.iter().map(Cow::as_ref).collect::<Vec<_>>());
 }
 
 fn with_operation(request: &Request, operation: Operation) -> Box<Request> {

@@ -192,7 +192,9 @@ impl Executed {
     pub fn block_bytes(&self, header: &Header) -> Vec<u8> {
         assert!(self.requests() == 0 || !self.body.is_empty(), "only the proposer has the encoded entries");
         let mut bytes = header.encode();
-        self.blinding().iter().for_each(|blinding| blinding.encode_into(&mut bytes));
+        if let Some(blinding) = &self.blinding() {
+            blinding.encode_into(&mut bytes);
+        }
         bytes.reserve_exact(self.body.len());
         bytes.extend_from_slice(&self.body);
         bytes

@@ -65,7 +65,11 @@ impl Overlay<'_> {
                 Operation::Open { account, .. }
                 | Operation::Credit { account, .. }
                 | Operation::Debit { account, .. } => _ = name(account),
-                Operation::Linked { legs } => legs.iter().for_each(|leg| _ = (name(&leg.from), name(&leg.to))),
+                Operation::Linked { legs } => {
+                    for leg in legs {
+                        _ = (name(&leg.from), name(&leg.to));
+                    }
+                }
                 _ => {}
             }
             None
@@ -98,7 +102,7 @@ impl Overlay<'_> {
     fn load_uncommitted(&mut self, first: usize) {
         let newest_first = || self.parents.iter().rev().map(|parent| &parent.effects.accounts);
         let hashes = self.accounts.hashes()[first..].iter();
-        let candidates = Vec::from_iter(hashes.map(|hash| newest_first().find_map(|slots| slots.candidate(*hash))));
+        let candidates: Vec<_> = hashes.map(|hash| newest_first().find_map(|slots| slots.candidate(*hash))).collect();
         prefetch_slots(candidates.iter().flatten().copied());
         for ((hash, account, slot), candidate) in self.accounts.rows_mut(first).zip(candidates) {
             let state = match candidate {
@@ -109,7 +113,9 @@ impl Overlay<'_> {
                 Some(_) => uncommitted_state(self.parents, hash, account),
                 None => None,
             };
-            state.into_iter().for_each(|state| slot.load(state));
+            if let Some(state) = state {
+                slot.load(state);
+            }
         }
     }
 

@@ -102,7 +102,7 @@ impl Entry {
     /// Collects the lines of [`Entry::for_each_line`].
     pub fn lines<'a>(&'a self, holds: &'a [RelatedHold]) -> Vec<EntryLine<'a>> {
         let mut lines = Vec::new();
-        let holds = BTreeMap::from_iter(holds.iter().rev().map(|hold| (&hold.id, hold)));
+        let holds: BTreeMap<_, _> = holds.iter().rev().map(|hold| (&hold.id, hold)).collect();
         self.for_each_line(|id| holds.get(id).copied().map(HoldRef::from), |line| lines.push(line));
         lines
     }
@@ -183,19 +183,29 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
     fn operation(&self, id: Option<&'a RequestId>, operation: &'a Operation, mut each: impl FnMut(EntryLine<'a>)) {
         match operation {
             Operation::Transfer { .. } | Operation::Credit { .. } | Operation::Debit { .. } => {
-                self.single_payment(operation).into_iter().for_each(each);
+                if let Some(line) = self.single_payment(operation) {
+                    each(line);
+                }
             }
             Operation::Pending { .. } => {
-                self.single_payment(operation).into_iter().for_each(|line| each(EntryLine { hold: id, ..line }));
+                if let Some(line) = self.single_payment(operation) {
+                    each(EntryLine { hold: id, ..line });
+                }
             }
             Operation::Linked { legs } => {
-                legs.iter().enumerate().for_each(|(step, leg)| each(self.leg(step, LineKind::Transfer, leg)));
+                for (step, leg) in legs.iter().enumerate() {
+                    each(self.leg(step, LineKind::Transfer, leg));
+                }
             }
             Operation::Post { pending, amount, memo } => {
-                self.single_end(LineKind::Capture, pending, *amount, memo).into_iter().for_each(each);
+                if let Some(line) = self.single_end(LineKind::Capture, pending, *amount, memo) {
+                    each(line);
+                }
             }
             Operation::Void { pending } => {
-                self.single_end(LineKind::Void, pending, None, "").into_iter().for_each(each)
+                if let Some(line) = self.single_end(LineKind::Void, pending, None, "") {
+                    each(line);
+                }
             }
             Operation::Reverse { original, amount, memo } => self.single_refund(original, *amount, memo, each),
             Operation::Transaction(transaction) => self.transaction(transaction, each),

@@ -45,10 +45,12 @@ pub(crate) fn refund_parties(request: &Request, outcome: Outcome) -> Vec<(usize,
 /// The earlier holds without which steps of a refused transaction have no line.
 pub(crate) fn holds(request: &Request, outcome: Outcome) -> BTreeSet<&RequestId> {
     let Some(transaction) = refused(request, outcome) else { return BTreeSet::new() };
-    let mut ids = BTreeSet::from_iter(transaction.used_holds());
+    let mut ids: BTreeSet<_> = transaction.used_holds().collect();
     ids.extend(transaction.refunded_parts().all().filter_map(Refundable::hold));
     // A refused transaction places no holds, so their ids may belong to other requests.
-    transaction.hold_ids().for_each(|id| _ = ids.remove(id));
+    for id in transaction.hold_ids() {
+        _ = ids.remove(id);
+    }
     ids
 }
 
@@ -62,7 +64,8 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         each: &mut dyn FnMut(EntryLine<'a>),
     ) {
         let step = &transaction.steps[number];
-        let (kind, Some(id)) = (step.summary().kind, step.summary().related) else { return };
+        let kind = step.summary().kind;
+        let Some(id) = step.summary().related else { return };
         for (position, part, amount) in requested(transaction, refunded, step) {
             let own = part.hold().and_then(|hold| placed.get(hold).copied());
             let hold = part.hold().filter(|_| own.is_none()).and_then(&self.holds);

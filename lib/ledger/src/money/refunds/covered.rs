@@ -41,7 +41,9 @@ impl Covered {
     }
 
     pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
-        [self.start, self.end, self.left].iter().for_each(|units| out.extend_from_slice(&units.to_be_bytes()));
+        for units in &[self.start, self.end, self.left] {
+            out.extend_from_slice(&units.to_be_bytes());
+        }
         put_text8(out, self.by.as_str());
     }
 

@@ -112,8 +112,12 @@ impl Returned {
         }
         out.extend_from_slice(&self.amount.to_be_bytes());
         put_text8(&mut out, self.by.as_str());
-        self.parts.iter().for_each(|part| out.extend_from_slice(&part.to_be_bytes()));
-        self.covered.iter().for_each(|covered| covered.encode_into(&mut out));
+        for part in &self.parts {
+            out.extend_from_slice(&part.to_be_bytes());
+        }
+        if let Some(covered) = &self.covered {
+            covered.encode_into(&mut out);
+        }
         out
     }
 

@@ -37,7 +37,9 @@ impl AmountLimit {
 
     pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
         out.push(u8::try_from(self.0.len()).expect("the length was checked on construction"));
-        self.0.iter().for_each(|amount| amount.encode_into(out));
+        for amount in &self.0 {
+            amount.encode_into(out);
+        }
     }
 
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {

@@ -94,7 +94,9 @@ impl Operation {
             }
             Self::Linked { legs } => {
                 bounded("legs", legs.len(), LEGS_MIN, LEGS_MAX, "transfers")?;
-                legs.iter().try_for_each(|leg| memo_fits(&leg.memo))?;
+                for leg in legs {
+                    memo_fits(&leg.memo)?;
+                }
             }
             Self::Pending { timeout_ms, memo, .. } => {
                 check_timeout(*timeout_ms)?;

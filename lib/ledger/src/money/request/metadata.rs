@@ -64,7 +64,7 @@ impl Metadata {
     /// The pairs that a report shows for a line: its request's and the inherited ones. They are not checked and may
     /// exceed the limits of one request.
     pub fn merged<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Self {
-        let all = BTreeMap::from_iter(pairs.into_iter().map(|(key, value)| (key.into(), value.into())));
+        let all: BTreeMap<_, _> = pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
         Self((!all.is_empty()).then(|| Arc::new(all)))
     }
 

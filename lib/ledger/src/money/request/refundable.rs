@@ -188,7 +188,7 @@ impl<'a> RefundBalance<'a> {
             unpaid -= owed;
             (payer, owed)
         });
-        for (payer, owed) in Vec::from_iter(owed).into_iter().rev() {
+        for (payer, owed) in owed.collect::<Vec<_>>().into_iter().rev() {
             let share = units.min(owed);
             units -= share;
             shares.extend(Amount::new(share).ok().map(|amount| (payer, Money { amount, asset: self.asset })));

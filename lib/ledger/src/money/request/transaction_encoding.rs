@@ -50,7 +50,9 @@ impl Step {
                     DRAW,
                     u8::try_from(from.len()).expect("the length was checked on construction"),
                 ]);
-                from.iter().chain([to]).for_each(|account| put_text8(out, account.as_str()));
+                for account in from.iter().chain([to]) {
+                    put_text8(out, account.as_str());
+                }
                 put_money_or_all(out, *amount);
                 put_bytes16(out, memo.as_bytes());
             }
@@ -134,7 +136,9 @@ impl Transaction {
     pub(super) fn put_steps(&self, out: &mut Vec<u8>) {
         counts::visit(self.steps.len());
         out.push(u8::try_from(self.steps.len()).expect("the length was checked on construction"));
-        self.steps.iter().for_each(|step| step.encode_into(out));
+        for step in &self.steps {
+            step.encode_into(out);
+        }
     }
 
     pub(super) fn read_steps(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -146,7 +150,9 @@ impl Transaction {
     /// recursion.
     pub(super) fn put_trailer(&self, out: &mut Vec<u8>) {
         out.push(u8::try_from(self.originals.len()).expect("at most one for each step"));
-        self.originals.iter().for_each(|original| original.encode_into(out));
+        for original in &self.originals {
+            original.encode_into(out);
+        }
         out.extend_from_slice(&u16::try_from(self.effects.len()).expect("bounded by its size").to_be_bytes());
         for Effect { step, part, from, to, amount } in &self.effects {
             out.extend_from_slice(&[*step, *part]);

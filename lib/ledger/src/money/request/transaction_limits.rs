@@ -101,8 +101,12 @@ impl Request {
         // Without author and result, so that what a client may send stays valid when the node has added them.
         let mut bytes = Vec::new();
         self.operation.put_content(None, &self.metadata, &mut bytes);
-        transaction.originals.iter().for_each(|original| original.encode_into(&mut bytes));
-        self.limit.iter().for_each(|limit| limit.encode_into(&mut bytes));
+        for original in &transaction.originals {
+            original.encode_into(&mut bytes);
+        }
+        if let Some(limit) = &self.limit {
+            limit.encode_into(&mut bytes);
+        }
         let size = ENVELOPE_BYTES_MAX + bytes.len() + transaction.result_bytes_max();
         if size > TRANSACTION_BYTES_MAX {
             let why = format!(

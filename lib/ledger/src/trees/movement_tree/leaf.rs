@@ -186,8 +186,12 @@ pub(super) fn put_movement(
     ids: [Option<&RequestId>; 2],
 ) {
     out.push(kind as u8 | if is_forced { FORCED } else { 0 });
-    accounts.iter().for_each(|account| put_text8(out, account.as_str()));
+    for account in &accounts {
+        put_text8(out, account.as_str());
+    }
     amount.encode_into(out);
     put_bytes16(out, memo.as_bytes());
-    ids.iter().for_each(|id| put_text8(out, id.map_or("", RequestId::as_str)));
+    for id in &ids {
+        put_text8(out, id.map_or("", RequestId::as_str));
+    }
 }

@@ -161,7 +161,9 @@ impl MovementTree {
         for own in sides.chunk_by(|(a, _), (b, _)| a == b) {
             let start = bytes.len();
             put_account(bytes, index, &own[0].0, &request.id, request.date);
-            own.iter().for_each(|(_, movement)| bytes.extend_from_slice(&movements[movement.clone()]));
+            for (_, movement) in own {
+                bytes.extend_from_slice(&movements[movement.clone()]);
+            }
             leaves.push(start..bytes.len());
         }
     }

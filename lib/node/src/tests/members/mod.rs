@@ -328,7 +328,8 @@ fn unsigned_change_is_reported_until_the_old_key_is_back() {
     cluster.run_ms(4_000);
     assert_eq!(problems(&mut cluster, 0), ["cluster.unsigned"]);
     let remedy = cluster.status(0).findings.remove(0).remedy.unwrap();
-    assert!(remedy.contains(&format!("n1 with key {}", key(6))) && remedy.contains("--refound"), "{remedy}");
+    assert!(remedy.contains(&format!("n1 with key {}", key(6))), "{remedy}");
+    assert!(remedy.contains("--refound"), "{remedy}");
     restart_with_keys(&mut cluster, 0, &[0, 6]);
     assert_eq!((members(&cluster, 0).unsigned(), problems(&mut cluster, 0)), (None, vec![]));
 }

@@ -13,7 +13,9 @@ fn submit(cluster: &mut Cluster, at: usize, change: MemberChange, force: bool) -
 fn run_losing(cluster: &mut Cluster, ms: u64, is_lost: impl Fn(usize, &Body) -> bool) {
     for _ in 0..ms / TICK_MS {
         cluster.mono_ms += TICK_MS;
-        (0..cluster.hosts.len()).for_each(|id| cluster.event(id, Event::Tick));
+        for id in 0..cluster.hosts.len() {
+            cluster.event(id, Event::Tick);
+        }
         while let Some((from, to, payload)) = cluster.wire.pop_front() {
             if !is_lost(to, &decode(&payload).body) {
                 cluster.event(to, Event::Frame { from: NodeId::at(from), payload });

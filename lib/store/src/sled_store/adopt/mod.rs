@@ -152,7 +152,9 @@ fn build(
     if !donor.is_own && !source.index.is_cut && unindexed.len() <= UNINDEXED_RANGES_MAX {
         later_voters = voters_after(last, layout, &unindexed)?;
     }
-    unindexed.iter().try_for_each(|range| crashsafe::remove_dir_all(&range.seal.dir))?;
+    for range in &unindexed {
+        crashsafe::remove_dir_all(&range.seal.dir)?;
+    }
     crashsafe::sync_dir(&layout.ranges())?;
     let first = ranges.last().map_or(0, |range| range.last);
     let height = log.view.height();

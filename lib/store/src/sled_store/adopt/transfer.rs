@@ -48,9 +48,9 @@ pub(super) fn all(
         seal.fields[OWNER_FIELD] = incarnation;
     }
     let old_seals = source.ranges.iter().map(|range| &range.seal).chain(&source.index.segments);
-    let seals = Vec::from_iter(ranges.iter().map(|range| &range.seal).chain(&segments));
+    let seals: Vec<_> = ranges.iter().map(|range| &range.seal).chain(&segments).collect();
     let unlisted = |path: &PathBuf| Task { from: path.clone(), to: in_index(path), listed: None };
-    let mut tasks = Vec::from_iter(source.index.files.iter().map(unlisted));
+    let mut tasks: Vec<_> = source.index.files.iter().map(unlisted).collect();
     for (old, new) in old_seals.zip(&seals) {
         let task = |(name, _)| Task { from: old.dir.join(name), to: new.dir.join(name), listed: Some((*new, name)) };
         tasks.extend(new.files().map(task));

@@ -44,16 +44,18 @@ struct Generator(ChaCha8Rng);
 impl History {
     /// Sends this many random requests.
     pub fn send(api: &Api, seed: u64, requests: usize) -> Self {
-        let (mut history, mut random) = (Self::default(), Generator(ChaCha8Rng::seed_from_u64(seed)));
+        let mut history = Self::default();
+        let mut random = Generator(ChaCha8Rng::seed_from_u64(seed));
         for number in 0..requests {
-            let (id, mut after) = (format!("r{number}"), history.clone());
+            let id = format!("r{number}");
+            let mut after = history.clone();
             let order = (random.below(2) == 0).then(|| format!("order-{number}."));
             let own = Expected { request: id.clone(), orders: order.iter().cloned().collect(), ..Expected::default() };
             let (path, mut body) = match random.below(2) {
                 0 => single_verb(random.step(&history, &mut after, own)),
                 _ => {
                     let step = |step| random.step(&history, &mut after, Expected { step: Some(step), ..own.clone() });
-                    let mut steps = Vec::from_iter((0..2 + number % 2).map(step));
+                    let mut steps: Vec<_> = (0..2 + number % 2).map(step).collect();
                     steps.extend((random.below(6) == 0).then(|| op("transfer", transfer("a0", "a1", "999999999"))));
                     ("/v1/transactions".to_owned(), json!({ "steps": steps }))
                 }
@@ -82,7 +84,7 @@ impl Generator {
         let name = format!("{}-{}", line.request, line.step.unwrap_or(0));
         let own_memo =
             |random: &mut Self, one_in| if random.below(one_in) == 0 { format!("memo {name}.") } else { String::new() };
-        let paid = Vec::from_iter(before.movements.iter().filter(|paid| paid.refunds.is_none()));
+        let paid: Vec<_> = before.movements.iter().filter(|paid| paid.refunds.is_none()).collect();
         match self.below(10) {
             kind @ 0..=3 if !after.open.is_empty() && (kind > 0 || line.step.is_some()) => {
                 let id = after.open.remove(self.below(after.open.len()));
@@ -93,14 +95,18 @@ impl Generator {
                     return json!({ "op": "void", "hold": id });
                 }
                 let memo = own_memo(self, 4);
-                (line.from, line.to, line.amount) = (held.from, held.to, held.amount - self.below(2) as u64);
-                (line.memo, line.captures) = (first_memo([&memo, &held.memo]), Some(id.clone()));
+                line.from = held.from;
+                line.to = held.to;
+                line.amount = held.amount - self.below(2) as u64;
+                line.memo = first_memo([&memo, &held.memo]);
+                line.captures = Some(id.clone());
                 let step = json!({ "op": "post", "hold": id, "amount": line.amount.to_string(), "memo": memo });
                 after.movements.push(line);
                 step
             }
             4..=5 if !paid.is_empty() => {
-                let (paid, memo) = (paid[self.below(paid.len())], own_memo(self, 4));
+                let paid = paid[self.below(paid.len())];
+                let memo = own_memo(self, 4);
                 // The single verb always records a refund of a capture under the id of the hold.
                 let by_hold = paid.captures.as_ref().filter(|_| line.step.is_none() || self.below(2) == 0);
                 let (id, step, inherited) = match by_hold {
@@ -108,15 +114,20 @@ impl Generator {
                     None => (&paid.request, paid.step, &paid.memo),
                 };
                 line.orders.extend(paid.orders.clone());
-                (line.from, line.to, line.amount) = (paid.to.clone(), paid.from.clone(), 1);
-                (line.memo, line.refunds) = (first_memo([&memo, inherited]), Some(id.clone()));
+                line.from = paid.to.clone();
+                line.to = paid.from.clone();
+                line.amount = 1;
+                line.memo = first_memo([&memo, inherited]);
+                line.refunds = Some(id.clone());
                 after.movements.push(line);
                 json!({ "op": "reverse", "request": id, "step": step, "amount": "1", "memo": memo })
             }
             kind => {
                 let from = self.below(3);
-                (line.from, line.to) = (ACCOUNTS[from].to_owned(), ACCOUNTS[(from + 1 + self.below(2)) % 3].to_owned());
-                (line.amount, line.memo) = (10 + self.below(20) as u64, own_memo(self, 1));
+                line.from = ACCOUNTS[from].to_owned();
+                line.to = ACCOUNTS[(from + 1 + self.below(2)) % 3].to_owned();
+                line.amount = 10 + self.below(20) as u64;
+                line.memo = own_memo(self, 1);
                 let terms = if kind == 9 { transfer } else { hold };
                 let step = with(terms(&line.from, &line.to, &line.amount.to_string()), "memo", &line.memo);
                 if kind == 9 {
@@ -140,7 +151,8 @@ fn first_memo(memos: [&String; 2]) -> String {
 fn single_verb(mut step: Value) -> (String, Value) {
     let mut take =
         |field: &str| step.as_object_mut().unwrap().remove(field).and_then(|text| text.as_str().map(str::to_owned));
-    let (verb, target) = (take("op").unwrap(), take("hold").or(take("request")).or(take("id")).unwrap_or_default());
+    let verb = take("op").unwrap();
+    let target = take("hold").or(take("request")).or(take("id")).unwrap_or_default();
     let path = match verb.as_str() {
         "transfer" | "hold" => format!("/v1/{verb}s"),
         "reverse" => format!("/v1/requests/{target}/reverse"),

@@ -51,7 +51,8 @@ async fn all_readers_agree_on_a_random_history() {
     let first = api.height() + 1;
     let history = History::send(&api, 1, 90);
     api.commit("/v1/accounts", "last", &json!({ "account": "last" }));
-    let (all, ctl) = (&history.movements, api.cluster.ctl(0));
+    let all = &history.movements;
+    let ctl = api.cluster.ctl(0);
     let expected = rows(all);
     assert_is_varied(&history);
 
@@ -73,11 +74,11 @@ async fn all_readers_agree_on_a_random_history() {
 
     assert_payments_agree(&api, &history);
 
-    for (number, order) in BTreeSet::from_iter(all.iter().flat_map(|line| &line.orders)).into_iter().enumerate() {
-        let tagged = Vec::from_iter(all.iter().filter(|line| line.orders.contains(order)));
+    for (number, order) in all.iter().flat_map(|line| &line.orders).collect::<BTreeSet<_>>().into_iter().enumerate() {
+        let tagged: Vec<_> = all.iter().filter(|line| line.orders.contains(order)).collect();
         let requests = {
             let voids = history.voids.iter().filter(|line| line.orders.contains(order));
-            BTreeSet::from_iter(tagged.iter().copied().chain(voids).map(|line| &line.request))
+            tagged.iter().copied().chain(voids).map(|line| &line.request).collect::<BTreeSet<_>>()
         };
         let whole_requests = rows(all.iter().filter(|line| requests.contains(&line.request)));
         assert_eq!(searched(&api, &format!("&meta=order:{order}")), whole_requests, "search for {order}");
@@ -102,13 +103,15 @@ fn assert_payments_agree(api: &Api, history: &History) {
     let ctl = api.cluster.ctl(0);
     let csv = page(api, &api.token, "/payments.csv?type=all");
     let mut plain = 0;
-    for id in BTreeSet::from_iter(history.movements.iter().map(|line| &line.request).chain(&history.refused)) {
+    for id in history.movements.iter().map(|line| &line.request).chain(&history.refused).collect::<BTreeSet<_>>() {
         let payment = &api.get(&format!("/v1/requests/{id}")).json["payment"];
         assert_eq!(ctl.json(&["show", id]).unwrap()["payment"], *payment, "{id}");
         let figures = &payment["amounts"][0];
         let [state, amount, refunded] = [&payment["state"], &figures["amount"], &figures["refunded"]].map(text);
-        let cells =
-            csv.lines().map(|line| Vec::from_iter(line.split(','))).find(|cells| cells.get(2) == Some(&id.as_str()));
+        let cells = csv
+            .lines()
+            .map(|line| line.split(',').collect::<Vec<_>>())
+            .find(|cells| cells.get(2) == Some(&id.as_str()));
         let cells = cells.unwrap_or_else(|| panic!("no {id} in {csv}"));
         let listed_refund = if cells[7].is_empty() { "0" } else { cells[7] };
         assert_eq!([cells[4], cells[5], listed_refund], [&state, &amount, &refunded], "{id}");
@@ -134,10 +137,9 @@ fn assert_payments_agree(api: &Api, history: &History) {
 
 fn assert_is_varied(History { movements, refused, .. }: &History) {
     let mut captures: BTreeMap<&String, usize> = BTreeMap::new();
-    movements
-        .iter()
-        .filter(|line| line.captures.is_some())
-        .for_each(|line| *captures.entry(&line.request).or_default() += 1);
+    for line in movements.iter().filter(|line| line.captures.is_some()) {
+        *captures.entry(&line.request).or_default() += 1;
+    }
     assert!(captures.values().any(|count| *count > 1), "no transaction captures two holds");
     let has_steps = |id: &String| movements.iter().any(|line| line.request == *id && line.step.is_some());
     assert!(movements.iter().any(|line| line.refunds.as_ref().is_some_and(has_steps)), "no step is refunded");
@@ -150,7 +152,7 @@ fn events(api: &Api, first: u64) -> Vec<Row> {
     let events = std::iter::from_fn(|| listener.next_event().unwrap()).take_while(|event| event["id"] != "last");
     let moved = |event: Value| {
         let id = event.get("transaction").unwrap_or(&event["id"]);
-        Vec::from_iter(list(&event["movements"]).map(|leg| row(id, leg)))
+        list(&event["movements"]).map(|leg| row(id, leg)).collect::<Vec<_>>()
     };
     events.flat_map(moved).collect()
 }
@@ -180,7 +182,8 @@ fn journal(journal: &str) -> Vec<Row> {
     let row = |entry: &str| {
         let mut lines = entry.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(';'));
         let (id, memo) = lines.next()?.split_once(" (")?.1.split_once(')')?;
-        let ((from, _), (to, amount)) = (lines.next()?.split_once("  ")?, lines.next()?.split_once("  ")?);
+        let (from, _) = lines.next()?.split_once("  ")?;
+        let (to, amount) = lines.next()?.split_once("  ")?;
         Some([id, from, to, amount, memo].map(|field| field.trim().to_owned()))
     };
     journal.split("\n\n").filter_map(row).filter(is_sent).collect()
@@ -202,14 +205,15 @@ async fn restricted_token_matches_only_what_its_own_lines_inherit() {
     api.commit("/v1/requests/both/reverse", "back", &json!({}));
 
     let listed = api.cluster.ctl(0).text(&["find", "--meta", "order=maple-order"]).unwrap();
-    assert!(listed.contains("captured by both") && !listed.contains("walnut"), "{listed}");
+    assert!(listed.contains("captured by both"), "{listed}");
+    assert!(!listed.contains("walnut"), "{listed}");
 
     for rights in
         ["one --role read --account a0", "two --role read --account a0 --account x", "wallet --role spend --account a0"]
     {
         let token = api.add_token(rights);
         let search = |criteria: &str| api.get_as(&token, &format!("/v1/search?{criteria}")).json;
-        let ids = |criteria: &str| Vec::from_iter(list(&search(criteria)["requests"]).map(|hit| text(&hit["id"])));
+        let ids = |criteria: &str| list(&search(criteria)["requests"]).map(|hit| text(&hit["id"])).collect::<Vec<_>>();
         for own in ["meta=order:maple-order", "q=maple-order", "q=maple-memo"] {
             assert_eq!(ids(own), ["back", "both", "ours"], "{rights}: {own}");
         }
@@ -226,7 +230,8 @@ async fn restricted_token_matches_only_what_its_own_lines_inherit() {
         }
         for id in ["both", "back"] {
             let html = page(&api, &token, &format!("/request?id={id}"));
-            assert!(html.contains("maple-order") && !html.contains("walnut"), "{rights}: {html}");
+            assert!(html.contains("maple-order"), "{rights}: {html}");
+            assert!(!html.contains("walnut"), "{rights}: {html}");
         }
     }
 }

@@ -120,7 +120,9 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     instances::check_together(&bundles)?;
     let inquiries: Vec<Inquiry> = bundles.iter().map(Bundle::inquiry).collect::<Result<_, _>>()?;
     let records: Vec<Record> = inquiries.iter().map(|inquiry| Record::new(Path::new(ETC), inquiry)).collect();
-    bundles.iter().zip(&records).try_for_each(|(bundle, record)| check_time(bundle, record))?;
+    for (bundle, record) in bundles.iter().zip(&records) {
+        check_time(bundle, record)?;
+    }
     let first = &bundles[0];
     let restore = args.restore.as_deref().map(|dir| Restore::for_install(first, dir, args)).transpose()?;
     check_options(args, &bundles)?;
@@ -138,8 +140,12 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
         report::wait_until_caught_up(&started.plans[0]).await?;
     }
     let report = report::observe(&started.plans, started.units, started.old_data).await?;
-    records.iter().try_for_each(|record| record.write(Stage::Installed))?;
-    args.bundles.iter().for_each(|path| delete(path));
+    for record in &records {
+        record.write(Stage::Installed)?;
+    }
+    for path in &args.bundles {
+        delete(path);
+    }
     report.print(context.out, started.restored);
     Ok(())
 }
@@ -255,7 +261,9 @@ async fn check_machine(plan: &Plan<'_>, inquiry: &Inquiry, options: &Options<'_>
     if restore.is_none() && !bundle.joins {
         restore::refuse_new_ledger(etc, &plan.data_dir)?;
     }
-    restore.iter().filter(|_| has_data).try_for_each(|restore| restore.accept_earlier(plan))?;
+    for restore in restore.iter().filter(|_| has_data) {
+        restore.accept_earlier(plan)?;
+    }
     network::check_port(plan.gateway_socket, GATEWAY).await?;
     // No member of a cluster on one machine outlives the record, so there is none to wait for.
     let relay_listener = network::check_port(plan.relay_socket, RELAY).await?.filter(|_| !bundle.shares_machine());
@@ -264,7 +272,9 @@ async fn check_machine(plan: &Plan<'_>, inquiry: &Inquiry, options: &Options<'_>
     }
     let was_restoring = command_file(etc).exists();
     // Before the last check, which takes long enough to be interrupted.
-    restore.iter().try_for_each(|restore| restore.remember(etc))?;
+    if let Some(restore) = &restore {
+        restore.remember(etc)?;
+    }
     if options.is_local_bundle {
         return Ok(());
     }

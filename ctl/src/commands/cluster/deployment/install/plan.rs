@@ -59,8 +59,10 @@ impl<'a> Plan<'a> {
         relay: Option<SocketAddr>,
         stage: Stage,
     ) -> Result<Self, Failure> {
-        let (etc, state) = (root.join("etc/raftbank"), root.join("var/lib/raftbank"));
-        let (mut node, gateway) = (ConfigFile::node(&etc)?, ConfigFile::gateway(&etc)?);
+        let etc = root.join("etc/raftbank");
+        let state = root.join("var/lib/raftbank");
+        let mut node = ConfigFile::node(&etc)?;
+        let gateway = ConfigFile::gateway(&etc)?;
         // Any other place is the operator's choice.
         let is_default = |dir: &&Path| dir.parent() == Some(Path::new("/var/lib/raftbank"));
         let chosen = node.get("node", "data_dir").map(Path::new).filter(|dir| !is_default(dir));
@@ -126,7 +128,8 @@ impl<'a> Plan<'a> {
     fn check_use(&self, stage: Stage) -> Result<(), Failure> {
         let keys = fs::read_to_string(&self.key_file).unwrap_or_default();
         let is_own_data = self.has_data() && keys.lines().any(|key| key == self.bundle.key);
-        let (node, dir) = (&self.bundle.node, self.data_dir.display());
+        let node = &self.bundle.node;
+        let dir = self.data_dir.display();
         match stage {
             Stage::Unused => Ok(()),
             Stage::Started if !self.has_data() => Ok(()),
@@ -211,7 +214,8 @@ impl<'a> Plan<'a> {
 
     /// Another secret belongs to another cluster, whose relay or whose unmounted node may be on this machine.
     fn check_no_other_cluster(&self, root: &Path) -> Result<(), Failure> {
-        let (path, members) = (self.etc.join("relay.secret"), root.join("var/lib/raftbank-relay/members"));
+        let path = self.etc.join("relay.secret");
+        let members = root.join("var/lib/raftbank-relay/members");
         let is_other = match self.has_same_secret() {
             Some(is_same) => !is_same,
             None => !path.exists() && self.relay_socket.is_some() && members.exists(),
@@ -219,7 +223,8 @@ impl<'a> Plan<'a> {
         if !is_other {
             return Ok(());
         }
-        let (path, members) = (path.display(), members.display());
+        let path = path.display();
+        let members = members.display();
         Err(Failure::usage("other_cluster", "this machine is configured for another cluster").hint(format!(
             "only if no working cluster needs this machine or its relay: systemctl stop raftbank.target && rm -f \
              {path} {members}"

@@ -223,10 +223,12 @@ fn set_aside(configured: &Path, suffix: &str) -> io::Result<PathBuf> {
 fn empty_mount_point(dir: &Path, suffix: &str) -> io::Result<PathBuf> {
     let aside = dir.join(format!("lost+found/data{suffix}"));
     DirBuilder::new().recursive(true).mode(0o700).create(&aside)?;
-    let mut paths = Vec::from_iter(entries(dir));
+    let mut paths: Vec<_> = entries(dir).collect();
     // Last, so that a repeated run still recognizes the directory.
     paths.sort_by_key(|path| path.ends_with("meta"));
-    paths.iter().try_for_each(|path| fs::rename(path, aside.join(path.file_name().unwrap_or_default())))?;
+    for path in &paths {
+        fs::rename(path, aside.join(path.file_name().unwrap_or_default()))?;
+    }
     [&aside, parent_dir(&aside), dir].into_iter().try_for_each(sync_dir)?;
     Ok(aside)
 }

@@ -68,7 +68,8 @@ impl Restore {
 
     /// Lets an interrupted installation continue with its data directory, unless that has the bundle's empty ledger.
     pub(super) fn accept_earlier(&self, plan: &Plan<'_>) -> Result<(), Failure> {
-        let (data_dir, dir) = (plan.data_dir.display(), self.dir.display());
+        let data_dir = plan.data_dir.display();
+        let dir = self.dir.display();
         if plan.is_restored() {
             note(&format!("keeping {data_dir}, which an earlier run has restored; {dir} is not read again"));
             return Ok(());

@@ -46,7 +46,8 @@ fn refusal(root: &Path, bundle: &Bundle, stage: Stage) -> String {
 
 #[test]
 fn configuration_keeps_its_comments_and_the_operators_settings() {
-    let (root, bundle) = (machine(), sample());
+    let root = machine();
+    let bundle = sample();
     let sample = include_str!("../../../../../../etc/raftbankd.toml");
     let volume = root.path().join("srv/ledger").display().to_string();
     let edited = sample.replace("/var/lib/raftbank/n1", &volume).replace("heartbeat_ms = 50", "heartbeat_ms = 70");
@@ -85,7 +86,8 @@ fn other_data_and_other_clusters_are_refused() {
 
 #[test]
 fn rebuild_notices_other_data_before_it_sets_the_old_member_aside() {
-    let (dir, bundle) = (machine(), sample());
+    let dir = machine();
+    let bundle = sample();
     let root = dir.path();
     let old = root.join("var/lib/raftbank/n2");
     let plan = Plan::unchecked(root, &bundle, None, Stage::Unused).unwrap();
@@ -101,7 +103,8 @@ fn rebuild_notices_other_data_before_it_sets_the_old_member_aside() {
 
 #[test]
 fn used_bundle_only_finishes_its_own_installation() {
-    let (dir, bundle) = (machine(), sample());
+    let dir = machine();
+    let bundle = sample();
     let root = dir.path();
     let record = Record::new(&root.join("etc/raftbank"), &bundle.inquiry().unwrap());
     assert_eq!(record.stage(), Ok(Stage::Unused));
@@ -167,7 +170,8 @@ fn bundles_of_one_command_finish_together() {
 
 #[test]
 fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger() {
-    let (dir, mut bundle) = (machine(), sample());
+    let dir = machine();
+    let mut bundle = sample();
     let root = dir.path();
     let args = parse(&["-"]);
     let restore = |bundle: &Bundle| Restore::for_install(bundle, &root.join("copy"), &args).map_err(|it| it.code);
@@ -185,15 +189,19 @@ fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger()
 
 #[test]
 fn begun_restore_refuses_a_new_ledger_and_names_its_whole_command() {
-    let (dir, bundle) = (machine(), sample());
+    let dir = machine();
+    let bundle = sample();
     let root = dir.path();
-    let (etc, data, copy) = (root.join("etc/raftbank"), root.join("var/lib/raftbank/n2"), root.join("a copy"));
+    let etc = root.join("etc/raftbank");
+    let data = root.join("var/lib/raftbank/n2");
+    let copy = root.join("a copy");
     put(&copy, "000001/manifest.toml", "");
     let args = parse(&["-", "--nat", "--restore", copy.to_str().unwrap(), "--keys=/k", "--to=2020-01-31"]);
     Restore::for_install(&bundle, &copy, &args).unwrap().remember(&etc).unwrap();
     let refusal = refuse_new_ledger(&etc, &data).unwrap_err();
     let command = format!("n2.bundle --nat --restore '{}' --keys /k --to 2020-01-31T23:59:59.999Z", copy.display());
-    assert!(refusal.code == "restore_unfinished" && refusal.next[0].ends_with(&command), "{refusal:?}");
+    assert_eq!(refusal.code, "restore_unfinished", "{refusal:?}");
+    assert!(refusal.next[0].ends_with(&command), "{refusal:?}");
     forget(&etc).unwrap();
     assert_eq!(refuse_new_ledger(&etc, &data), Ok(()));
     // All that 0.4.0 leaves.

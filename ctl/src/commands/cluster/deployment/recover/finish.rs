@@ -63,7 +63,7 @@ pub async fn run(context: &Context, args: &RecoverArgs, journal: &mut Journal, l
     let has_gateway = gateway == Ok(true);
     let is_named = |name: &str| members.others.iter().any(|other| other.name.as_str() == name);
     let awaited = status.members.iter().filter(|member| member.part == MemberPart::Joining && !member.reachable);
-    let unnamed = Vec::from_iter(awaited.map(|member| member.id.clone()).filter(|name| !is_named(name)));
+    let unnamed: Vec<_> = awaited.map(|member| member.id.clone()).filter(|name| !is_named(name)).collect();
     let recovered = Recovered { status: &status, journal, keys, bundles, unnamed, has_gateway };
     let next = report::next_steps(&client, &recovered).await;
     if let Err(failure) = gateway.and(backup) {

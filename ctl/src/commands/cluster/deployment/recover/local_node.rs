@@ -57,7 +57,7 @@ impl LocalNode {
             return named.ok_or_else(|| Failure::usage(codes::NOT_INSTALLED, message).hint(hint));
         }
         if nodes.len() > 1 || sockets.len() > 1 {
-            let names = Vec::from_iter(nodes.iter().map(|node| node.name.as_str())).join(", ");
+            let names = nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ");
             return Err(Failure::usage("bad_argument", format!("choose one of this machine's nodes: {names}"))
                 .hint("add --node NAME, and name a member that still has its data"));
         }

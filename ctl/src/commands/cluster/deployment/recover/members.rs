@@ -155,12 +155,13 @@ mod tests {
 
     /// This machine is 10.0.0.11, and its configuration says n1. Returns the result as `OWN[=ADDRESS] OTHER...`.
     fn split(arguments: &str, origin: Origin) -> Result<String, String> {
-        let named = Vec::from_iter(arguments.split_whitespace().map(|word| word.parse::<Placement>().expect("valid")));
-        let is_local =
-            Vec::from_iter(named.iter().map(|it| it.address.is_loopback() || it.address.host == "10.0.0.11"));
+        let named: Vec<_> =
+            arguments.split_whitespace().map(|word| word.parse::<Placement>().expect("valid")).collect();
+        let is_local: Vec<_> =
+            named.iter().map(|it| it.address.is_loopback() || it.address.host == "10.0.0.11").collect();
         let members = Members::split(&named, &is_local, "n1", origin).map_err(|failure| failure.message)?;
         let address = members.own_address.map(|address| format!("={}", address.host)).unwrap_or_default();
-        let others = String::from_iter(members.others.iter().map(|other| format!(" {}", other.name)));
+        let others: String = members.others.iter().map(|other| format!(" {}", other.name)).collect();
         Ok(format!("{}{address}{others}", members.own_name))
     }
 
@@ -182,7 +183,7 @@ mod tests {
 
     #[test]
     fn members_that_could_not_be_added_are_refused_beforehand() {
-        let seven = String::from_iter((2..=8).map(|number| format!("n{number}=10.0.1.{number} ")));
+        let seven: String = (2..=8).map(|number| format!("n{number}=10.0.1.{number} ")).collect();
         for (arguments, why) in [
             ("n1=10.0.0.12 n3=10.0.0.13", "n1 is this machine's member"),
             ("n2=10.0.0.11 n3=10.0.0.13", "which is this machine"),

@@ -20,7 +20,8 @@ pub async fn packaged(node: &NodeClient) -> Result<ConfigFile, Failure> {
     systemd::require_package().await?;
     let file = ConfigFile::node(Path::new(ETC))?;
     let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let (own, used) = (file.get("node", "socket").unwrap_or("/run/raftbank/raftbankd.sock"), node.socket().await);
+    let own = file.get("node", "socket").unwrap_or("/run/raftbank/raftbankd.sock");
+    let used = node.socket().await;
     if resolved(Path::new(own)) == resolved(&used) {
         return Ok(file);
     }

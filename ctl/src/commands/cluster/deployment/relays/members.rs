@@ -96,7 +96,9 @@ pub async fn installed(node: &NodeClient, bundle: &Bundle, is_behind_nat: bool) 
         machine::start_relay(bundle.address.listen_socket(is_behind_nat)).await?;
     }
     let (_, advice) = enlist(node, Arrival { has_relay: true, ..arrival }).await?;
-    advice.iter().for_each(|advice| note(advice));
+    if let Some(advice) = &advice {
+        note(advice);
+    }
     Ok(!bundle.runs_relay())
 }
 

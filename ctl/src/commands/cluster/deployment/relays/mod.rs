@@ -61,7 +61,8 @@ pub async fn run(context: &Context, args: &RelaysArgs) -> Result<(), Failure> {
 pub async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(bool, Vec<String>), Failure> {
     let addresses: Vec<String> = relays.iter().map(Address::to_string).collect();
     check_distinct(relays).await?;
-    let (before, packaged) = (Cluster::read(node).await, machine::packaged(node).await);
+    let before = Cluster::read(node).await;
+    let packaged = machine::packaged(node).await;
     let before = match before {
         Ok(cluster) if cluster.has_list => cluster,
         Err(failure) if failure.code != codes::UNREACHABLE => return Err(failure),
@@ -193,7 +194,8 @@ fn check_probes(
     start: Option<usize>,
     force: bool,
 ) -> Result<(), Failure> {
-    let (mut failures, mut is_new) = (Vec::new(), false);
+    let mut failures = Vec::new();
+    let mut is_new = false;
     for (index, (address, problem)) in addresses.iter().zip(problems).enumerate() {
         let is_listed = cluster.is_some_and(|cluster| cluster.listed().iter().any(|relay| relay.address == *address));
         let is_rerouted = cluster.is_some_and(|cluster| {
@@ -205,7 +207,9 @@ fn check_probes(
         }
     }
     if force || !is_new && failures.len() < addresses.len() {
-        failures.iter().for_each(|failure| note(&format!("warning: {failure}")));
+        for failure in &failures {
+            note(&format!("warning: {failure}"));
+        }
         return Ok(());
     }
     let repair = problems.iter().flatten().find_map(|why| RelayProblem::of(why)).map(RelayProblem::remedy);

@@ -158,7 +158,8 @@ mod tests {
     fn placed(members: &str, relays: &str, new: &str, replaces: Option<&str>) -> String {
         let mut reply = RelaysReply::default();
         for relay in relays.split(' ') {
-            let (address, member) = (format!("{}:7400", &relay[..1]), relay[..1].to_owned());
+            let address = format!("{}:7400", &relay[..1]);
+            let member = relay[..1].to_owned();
             reply.up.extend((!relay.contains('!')).then(|| address.clone()));
             reply.list.relays.push(ListedRelay { address, member: (!relay.contains('?')).then_some(member) });
         }

@@ -32,7 +32,8 @@ fn fact(label: &str, text: impl Into<String>) -> Fact {
 /// The facts of a request with these proven movements, in a block of this time. The state comes first.
 pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<Fact> {
     let request = &entry.request;
-    let (operation, is_committed) = (&request.operation, entry.outcome == Outcome::Committed);
+    let operation = &request.operation;
+    let is_committed = entry.outcome == Outcome::Committed;
     let mut rows = match is_committed {
         true => Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) },
         false => Rows { facts: Vec::new(), prefix: "not executed: ", executed_ms: None },
@@ -158,7 +159,7 @@ fn hold_not_shown(operation: &Operation) -> Option<String> {
 }
 
 fn of_limit(limit: &AmountLimit) -> Fact {
-    let amounts = Vec::from_iter(limit.amounts().iter().map(Money::to_string));
+    let amounts: Vec<_> = limit.amounts().iter().map(Money::to_string).collect();
     let most = if amounts.is_empty() { "nothing".to_owned() } else { format!("at most {}", amounts.join(" and ")) };
     fact("limit", format!("{most} may move where no amount is stated"))
 }
@@ -207,7 +208,8 @@ impl Rows {
                 }
             }
             Operation::Attest(attestation) => {
-                let (as_of, totals) = (attestation.as_of, attestation.totals.rows());
+                let as_of = attestation.as_of;
+                let totals = attestation.totals.rows();
                 self.push("as of", format!("block {as_of}; a balance proof at that height shows what was counted"));
                 self.facts.extend(totals.iter().map(|total| fact("total", describe::total(total))));
                 self.facts.extend(totals.is_empty().then(|| fact("total", "no such accounts")));
@@ -298,7 +300,7 @@ fn step_action(step: &Step) -> String {
         }
         Step::Draw { from, to, amount, .. } => {
             let what = amount.map_or("sweep all that is available".to_owned(), |amount| format!("draw {amount}"));
-            format!("{what} to {to} from {}", Vec::from_iter(from.iter().map(Account::as_str)).join(", then "))
+            format!("{what} to {to} from {}", from.iter().map(Account::as_str).collect::<Vec<_>>().join(", then "))
         }
         Step::Transfer(_) | Step::Post { .. } | Step::Void { .. } | Step::Open { .. } => {
             step.operation().as_ref().map(action).unwrap_or_default()

@@ -88,7 +88,8 @@ impl<'a> Sections<'a> {
                 group.listed.clear();
             }
         } else if section.groups.len() < GROUPS_MAX && self.group_count < PAGE_GROUPS_MAX {
-            let (sum, listed) = (Subtotal::of(state.balance), vec![(account.clone(), state)]);
+            let sum = Subtotal::of(state.balance);
+            let listed = vec![(account.clone(), state)];
             section.groups.push(Group { prefix: prefix.to_owned(), sum, listed });
             self.group_count += 1;
         } else {
@@ -105,7 +106,9 @@ mod tests {
 
     fn page<'a>(accounts: &BTreeMap<Account, AccountState>, prefix: &'a str, after: &'a str) -> Sections<'a> {
         let mut sections = Sections::new(prefix, after);
-        accounts.iter().for_each(|(account, state)| sections.add(account.clone(), *state));
+        for (account, state) in accounts {
+            sections.add(account.clone(), *state);
+        }
         sections
     }
 
@@ -119,14 +122,14 @@ mod tests {
     fn large_groups_are_subtotals_and_small_ones_are_listed() {
         let [eur, usd] = ["EUR", "USD"].map(|code| Asset::new(code, 2).unwrap());
         let wallets = (0..50_000).flat_map(|at| [(format!("user:{at}:cash"), 3), (format!("user:{at}:promo"), -1)]);
-        let mut accounts = BTreeMap::from_iter(wallets.map(|(name, balance)| account(&name, eur, balance)));
+        let mut accounts: BTreeMap<_, _> = wallets.map(|(name, balance)| account(&name, eur, balance)).collect();
         accounts.extend(
             [("fees:card", eur), ("fees:fx", usd), ("fees:wire", eur), ("user", eur), ("users", eur)]
                 .map(|(name, asset)| account(name, asset, 7)),
         );
         let rows = |section: &Section| {
             let row = |group: &Group| format!("{} {} {}", group.prefix, group.sum.accounts, group.listed.len());
-            Vec::from_iter(section.groups.iter().map(row))
+            section.groups.iter().map(row).collect::<Vec<_>>()
         };
 
         let top = page(&accounts, "", "").by_asset;
@@ -141,15 +144,16 @@ mod tests {
 
     #[test]
     fn pages_have_each_account_once_and_add_up() {
-        let assets = Vec::from_iter(('A'..='H').map(|last| Asset::new(&format!("XX{last}"), 0).unwrap()));
+        let assets: Vec<_> = ('A'..='H').map(|last| Asset::new(&format!("XX{last}"), 0).unwrap()).collect();
         let name = |at: usize| if at.is_multiple_of(3) { format!("n{at}") } else { format!("n{}:{at}", at / 20) };
-        let accounts = BTreeMap::from_iter((0..2_000).map(|at| account(&name(at), assets[at % 8], at as Balance)));
+        let accounts: BTreeMap<_, _> = (0..2_000).map(|at| account(&name(at), assets[at % 8], at as Balance)).collect();
         let first = page(&accounts, "", "");
         assert_eq!(first.by_asset.values().map(|section| section.groups.len()).sum::<usize>(), PAGE_GROUPS_MAX);
 
         let mut own = accounts.clone();
         own.retain(|_, state| state.asset == assets[0]);
-        let (mut seen, mut after) = (Vec::new(), String::new());
+        let mut seen = Vec::new();
+        let mut after = String::new();
         while seen.len() < own.len() {
             let section = page(&own, "", &after).by_asset.remove(&assets[0]).unwrap();
             let sums = section.groups.iter().map(|group| group.sum).chain([section.earlier, section.later]);

@@ -63,7 +63,8 @@ pub fn router() -> Router<Arc<App>> {
 /// The visitor may not see all accounts, a parameter is invalid, or no node responds.
 pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(Day, Markup), Problem> {
     let prefix = raftbank_client::prefix(params.under.trim().trim_end_matches('*'))?;
-    let (prefix, only) = (prefix.as_str(), params.asset.as_str());
+    let prefix = prefix.as_str();
+    let only = params.asset.as_str();
     let mut sections = Sections::new(prefix, &params.after);
     let add = |ScannedAccount { account, state, .. }| {
         if only.is_empty() || state.asset.code() == only {
@@ -162,14 +163,17 @@ async fn scan(
     if calendar.until_now(When::Day(day.number())) != When::Day(day.number()) {
         return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
     }
-    let (client, _place) = (caller.client(), caller.long_read().await?);
+    let client = caller.client();
+    let _place = caller.long_read().await?;
     client.catch_up().await?;
     client.scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, each).await?;
     Ok(day)
 }
 
 async fn csv(visitor: Visitor, Query(params): Query<TrialBalanceParams>) -> Result<Response, ErrorPage> {
-    let (sending, mut spool, mut line) = (Download::admit(visitor.caller)?, Spool::default(), String::new());
+    let sending = Download::admit(visitor.caller)?;
+    let mut spool = Spool::default();
+    let mut line = String::new();
     let add = |ScannedAccount { account, state, .. }| {
         line.clear();
         write_row(&mut line, &[&*text_cell(account.as_str()), &state.asset.show(state.balance), state.asset.code()]);

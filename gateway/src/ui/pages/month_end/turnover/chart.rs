@@ -18,9 +18,9 @@ const SLOTS_MIN: u32 = 6;
 
 /// Draws rows by day or by month, from `first` through `last`.
 pub fn draw(rows: &[TurnoverRow], period: TurnoverGroup, first: Day, last: Day) -> Markup {
-    let assets = BTreeSet::from_iter(rows.iter().map(|row| row.asset));
+    let assets: BTreeSet<_> = rows.iter().map(|row| row.asset).collect();
     html! { @for asset in assets {
-        (of_asset(asset, &Vec::from_iter(rows.iter().filter(|row| row.asset == asset)), period, first, last))
+        (of_asset(asset, &rows.iter().filter(|row| row.asset == asset).collect::<Vec<_>>(), period, first, last))
     } }
 }
 

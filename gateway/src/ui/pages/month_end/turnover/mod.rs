@@ -202,7 +202,9 @@ async fn csv(visitor: Visitor, Query(params): Query<TurnoverParams>) -> Result<R
         let Some((client, report, after)) = state else { return Ok(None) };
         let page = client.turnover(&report, after.as_deref(), TURNOVER_ROWS_MAX as usize, |_, _| {}).await?;
         let mut text = String::new();
-        page.rows.iter().for_each(|row| report.write_csv_row(&mut text, row, Audience::Spreadsheet));
+        for row in &page.rows {
+            report.write_csv_row(&mut text, row, Audience::Spreadsheet);
+        }
         Ok(Some((text.into_bytes(), page.next.map(|next| (client, report, Some(next))))))
     });
     Ok(download(&name, sending.respond(header.into(), pieces).await?))

@@ -32,7 +32,8 @@ struct Mock {
 impl Mock {
     async fn start(mut respond: impl FnMut(&NodeRequest) -> Vec<NodeReply> + Send + 'static) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let (path, (sender, mut incoming)) = (dir.path().join("node.sock"), mpsc::channel::<Incoming<NodeRequest>>(8));
+        let path = dir.path().join("node.sock");
+        let (sender, mut incoming) = mpsc::channel::<Incoming<NodeRequest>>(8);
         let server = spawn(bind(&path).await.unwrap(), ServerConfig::new("node/1"), sender);
         let requests = Arc::<Mutex<Vec<NodeRequest>>>::default();
         let log = Arc::clone(&requests);
@@ -56,7 +57,8 @@ impl Mock {
 }
 
 fn row(number: u64) -> PostingRow {
-    let (id, verb) = (format!("r{number}"), Verb::Linked.byte());
+    let id = format!("r{number}");
+    let verb = Verb::Linked.byte();
     PostingRow {
         request: RequestColumns { height: number / 2, index: 0, day: 20_261_130, id, verb, by: String::new() },
         time_ms: 1,
@@ -80,7 +82,8 @@ fn row(number: u64) -> PostingRow {
 fn statement(request: &NodeRequest, closing: i128) -> Vec<NodeReply> {
     let NodeRequest::Report(query) = request else { panic!("a report needs no other request: {request:?}") };
     let at = |position, filter| {
-        let (account, cursor) = ("a".to_owned(), RowCursor { position, ..RowCursor::default() });
+        let account = "a".to_owned();
+        let cursor = RowCursor { position, ..RowCursor::default() };
         ReportPart::Postings(PostingsPage { account, filter, with_metadata: false, cursor, balance: 0, limit: 9 })
     };
     let (rows, next) = match &query.part {
@@ -132,7 +135,7 @@ async fn stream_fetches_only_one_page_ahead_of_its_reader() {
     assert_eq!((node.count(), stream.progress()), (1 + 2 + 2, (3, ROWS)));
     drop(stream);
     let report = node.client.report(account("a"), Span::default(), |_, _| {}).await.unwrap();
-    assert_eq!((balances(&report.postings), node.count()), (Vec::from_iter(1..=20), 5 + 1 + 7));
+    assert_eq!((balances(&report.postings), node.count()), ((1..=20).collect::<Vec<_>>(), 5 + 1 + 7));
 }
 
 #[tokio::test]
@@ -161,7 +164,8 @@ async fn postings_must_reach_the_closing_balance() {
 #[tokio::test]
 async fn pages_are_exact_and_history_keeps_requests_whole() {
     let node = Mock::start(|request| statement(request, 20)).await;
-    let (mut after, mut sizes) = (None::<String>, Vec::new());
+    let mut after = None::<String>;
+    let mut sizes = Vec::new();
     while sizes.is_empty() || after.is_some() {
         let page = node.client.statement_page(account("a"), Span::default(), after.as_deref(), 5).await.unwrap();
         assert_eq!(page.postings[0].balance, 5 * sizes.len() as i128 + 1);
@@ -186,7 +190,8 @@ async fn older_node_must_be_upgraded_and_is_not_scanned() {
     let history = node.client.history(&account("a"), Asset::NONE, None, 3).await.unwrap_err();
     let payments = node.client.payments(None, Span::default(), |_, _| {}).await.unwrap_err();
     for error in [statement, history, payments] {
-        assert!(error.code == UNSUPPORTED && error.message.contains("upgrade the node first"), "{error:?}");
+        assert!(error.code == UNSUPPORTED, "{error:?}");
+        assert!(error.message.contains("upgrade the node first"), "{error:?}");
     }
     assert_eq!(node.count(), 3);
 }
@@ -195,7 +200,8 @@ async fn older_node_must_be_upgraded_and_is_not_scanned() {
 fn refunded_chain() -> Vec<Block> {
     let debit = Operation::Debit { account: account("a"), amount: amount(9), memo: String::new() };
     let refund = |value| {
-        let (id, operation) = (RequestId::parse("p").unwrap(), debit.clone());
+        let id = RequestId::parse("p").unwrap();
+        let operation = debit.clone();
         let original = Box::new(Original { metadata: Default::default(), id, date: None, operation });
         Operation::Reverse { original, amount: Some(amount(value)), memo: String::new() }
     };

@@ -72,10 +72,12 @@ async fn client_of(nodes: &[&Mock]) -> NodeClient {
 
 #[tokio::test]
 async fn reads_go_to_an_upgraded_node_and_other_requests_stay() {
-    let (old, stuck, new) = (old_node(HEIGHT).await, new_node(1, 0).await, new_node(HEIGHT, 0).await);
+    let old = old_node(HEIGHT).await;
+    let stuck = new_node(1, 0).await;
+    let new = new_node(HEIGHT, 0).await;
     let client = client_of(&[&old, &stuck, &new]).await;
     let report = client.report(account("a"), Span::default(), |_, _| {}).await.unwrap();
-    assert_eq!(balances(&report.postings), Vec::from_iter(1..=20));
+    assert_eq!(balances(&report.postings), (1..=20).collect::<Vec<_>>());
     assert_eq!(client.search(SearchQuery::default()).await.unwrap().end.examined, HEIGHT);
     assert_eq!(stuck.count(), 2, "later reads start at the node that served the first");
 
@@ -86,7 +88,8 @@ async fn reads_go_to_an_upgraded_node_and_other_requests_stay() {
 
 #[tokio::test]
 async fn upgraded_node_must_first_reach_the_height_of_the_current_one() {
-    let (old, new) = (old_node(HEIGHT).await, new_node(HEIGHT - 3, 1).await);
+    let old = old_node(HEIGHT).await;
+    let new = new_node(HEIGHT - 3, 1).await;
     let page = client_of(&[&old, &new]).await.search(SearchQuery::default()).await.unwrap();
     assert_eq!(page.end.examined, HEIGHT);
 
@@ -97,24 +100,28 @@ async fn upgraded_node_must_first_reach_the_height_of_the_current_one() {
 
 #[tokio::test]
 async fn read_is_unsupported_if_every_node_that_responds_is_old() {
-    let (old, behind) = (old_node(HEIGHT).await, old_node(1).await);
+    let old = old_node(HEIGHT).await;
+    let behind = old_node(1).await;
     for client in [old.client.clone(), client_of(&[&old, &behind]).await] {
         let report = client.report(account("a"), Span::default(), |_, _| {}).await.unwrap_err();
         let search = client.search(SearchQuery::default()).await.unwrap_err();
         let totals = client.local_totals(&crate::prefix("a").unwrap(), None, 0, |_, _| {}).await.unwrap_err();
         for error in [report, search, totals] {
-            assert!(error.code == UNSUPPORTED && error.message.contains("upgrade the node first"), "{error:?}");
+            assert!(error.code == UNSUPPORTED, "{error:?}");
+            assert!(error.message.contains("upgrade the node first"), "{error:?}");
         }
     }
 }
 
 #[tokio::test]
 async fn cursor_ahead_of_the_node_is_lagging_and_reveals_no_height() {
-    let (current, behind) = (new_node(HEIGHT, 0).await, new_node(HEIGHT - 1, 0).await);
+    let current = new_node(HEIGHT, 0).await;
+    let behind = new_node(HEIGHT - 1, 0).await;
     let next = current.client.statement_page(account("a"), Span::default(), None, 5).await.unwrap().next.unwrap();
     let error = behind.client.statement_page(account("a"), Span::default(), Some(&next), 5).await.unwrap_err();
     assert_eq!((error.kind, error.code.as_str()), (FailKind::NotExecuted, "lagging"));
-    assert!(error.message.starts_with("this node is behind") && !error.message.contains(char::is_numeric), "{error}");
+    assert!(error.message.starts_with("this node is behind"), "{error}");
+    assert!(!error.message.contains(char::is_numeric), "{error}");
 
     let altered = format!("f{next}");
     let error = behind.client.statement_page(account("a"), Span::default(), Some(&altered), 5).await.unwrap_err();

@@ -164,7 +164,9 @@ pub fn roll_back_legs(accounts: &mut Table<Account, Slot>, saved: &[(usize, Slot
 
 /// A refused transaction undoes all of its changes, newest first.
 pub fn roll_back_transaction(overlay: &mut Overlay<'_>, log: Vec<Undo>) {
-    log.into_iter().rev().for_each(|undo| overlay.undo(undo));
+    for undo in log.into_iter().rev() {
+        overlay.undo(undo);
+    }
 }
 
 // Request ids.
@@ -197,7 +199,9 @@ pub fn attested_totals(accounts: &Accounts, parents: &[&Executed], prefix: &Pref
     for (account, _, after) in parents.iter().rev().flat_map(|parent| parent.effects.changed()) {
         if prefix.matches(account) && !seen.contains(account) {
             seen.insert(account);
-            accounts.get(account).into_iter().for_each(|committed| totals.remove(committed));
+            if let Some(committed) = accounts.get(account) {
+                totals.remove(committed);
+            }
             totals.add(after);
         }
     }
