@@ -1,6 +1,7 @@
 //! Command failures: a kind that determines the exit code, a stable code, a message and hints.
 
 use clap::error::ErrorKind;
+use raftbank_api::causes::ErrorCause;
 use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED, codes};
 use raftbank_client::Culprit;
 
@@ -16,6 +17,8 @@ pub struct Failure {
     pub code: String,
     /// The error message.
     pub message: String,
+    /// What has gone wrong, if the code of a daemon's error covers several cases.
+    pub cause: Option<ErrorCause>,
     /// Suggested next steps, in order.
     pub next: Vec<String>,
     /// The id of the write.
@@ -35,6 +38,7 @@ impl Failure {
             kind,
             code: code.to_owned(),
             message: message.into(),
+            cause: None,
             next: Vec::new(),
             id: None,
             recorded: None,
@@ -106,7 +110,9 @@ impl Failure {
 
 /// Adds a hint to an error from a daemon or from the connection.
 impl From<ApiError> for Failure {
-    fn from(ApiError { kind, code, message }: ApiError) -> Self {
+    fn from(error: ApiError) -> Self {
+        let cause = ErrorCause::of(&error);
+        let ApiError { kind, code, message } = error;
         let hint = match code.as_str() {
             codes::UNKNOWN_ACCOUNT => "bankctl accounts lists all accounts; bankctl open NAME opens one",
             codes::UNKNOWN_REQUEST => {
@@ -120,7 +126,7 @@ impl From<ApiError> for Failure {
                 "check each member's height with bankctl status, then retry"
             }
             codes::NO_LEADER => "check bankctl status",
-            codes::TIMEOUT if message.starts_with("no quorum") || message.starts_with("no majority") => NO_QUORUM_HINT,
+            codes::TIMEOUT if cause == Some(ErrorCause::NoQuorum) => NO_QUORUM_HINT,
             codes::TIMEOUT => "check bankctl status, or wait longer with --timeout 30s",
             codes::BAD_BLOCK | codes::MALFORMED | codes::WRONG_KEYS | codes::NOT_SIGNED | codes::NOT_PROVEN => {
                 "bankctl verify"
@@ -130,15 +136,15 @@ impl From<ApiError> for Failure {
             UPGRADE_REQUIRED => "bankctl upgrade shows what each member supports",
             OLD_CLIENTS => "upgrade or stop them, or override with bankctl upgrade finalize --force",
             codes::ASSET_MISSING => "specify the asset with --asset CODE",
-            codes::LAGGING if message.starts_with("this node") => "retry, or use another node",
-            codes::UNREACHABLE if message.starts_with("no relay") => {
+            codes::LAGGING if cause == Some(ErrorCause::NodeBehind) => "retry, or use another node",
+            codes::UNREACHABLE if cause == Some(ErrorCause::NoRelay) => {
                 "check the relay with systemctl status raftbank-relayd, or select another with --relay-socket \
                  PATH"
             }
             codes::UNREACHABLE => "diagnose it with `bankctl doctor`, or select another node with --socket PATH",
-            _ => return Self::new(kind, &code, message),
+            _ => return Self { cause, ..Self::new(kind, &code, message) },
         };
-        Self::new(kind, &code, message).hint(hint)
+        Self { cause, ..Self::new(kind, &code, message) }.hint(hint)
     }
 }
 

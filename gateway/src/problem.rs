@@ -3,6 +3,7 @@
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use raftbank_client::api::causes::without_step_label;
 use raftbank_client::api::settings::SETTING_EXISTS;
 use raftbank_client::api::{FailKind, WriteOutcome, Written, codes};
 use raftbank_client::{ApiError, Culprit};
@@ -118,8 +119,8 @@ impl Problem {
     /// Undoes [`Problem::in_step`].
     #[must_use]
     pub fn without_step(self) -> Self {
-        let plain = self.step.and_then(|step| self.detail.strip_prefix(&format!("step {step}: ")).map(str::to_owned));
-        Self { detail: plain.unwrap_or(self.detail), step: None, ..self }
+        let Some(step) = self.step else { return self };
+        Self { detail: without_step_label(&self.detail, step), step: None, ..self }
     }
 
     /// Marks it as the response to a dry run. It keeps its position, which marks an outcome as final, only if the id is
@@ -127,9 +128,11 @@ impl Problem {
     #[must_use]
     pub fn of_dry_run(self) -> Self {
         let is_recorded = self.duplicate == Some(true);
-        let height = self.height.filter(|_| is_recorded);
-        let index = self.index.filter(|_| is_recorded);
-        Self { height, index, dry_run: Some(true), ..self }
+        if is_recorded {
+            Self { dry_run: Some(true), ..self }
+        } else {
+            Self { height: None, index: None, dry_run: Some(true), ..self }
+        }
     }
 
     /// A refusal that is recorded in the chain.

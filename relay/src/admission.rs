@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::causes::DELISTED;
 use raftbank_api::relay_problem::RelayProblem;
 use raftbank_wire::admission::{Answer, ClusterInfo, Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
@@ -90,9 +91,10 @@ impl Admission {
                     "its member list (version {known}) is older than this node's (version {reported}) and does not include this node"
                 ))
             } else {
-                "this node's key is not in the member list: the node was removed or its key has changed. Run \
-                 `bankctl member` on a current member to see the list"
-                    .to_owned()
+                format!(
+                    "{DELISTED}: the node was removed or its key has changed. Run `bankctl member` on a current member \
+                     to see the list"
+                )
             };
             Refusal { code: "not_a_member", message }
         })

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use raftbank_api::corruption;
+use raftbank_api::causes::CorruptionCause;
 
 use super::files::{self, FileError, NodeFile};
 
@@ -154,7 +154,10 @@ impl NodePaths {
 
     /// The steps for a node that an earlier release has stopped at damage that can be repaired, if this is one.
     pub fn repair_advice(&self, data_dir: &Path) -> Option<String> {
-        files::text(&data_dir.join("corrupt")).ok().filter(|reason| corruption::is_repairable(reason))?;
+        let reason = files::text(&data_dir.join("corrupt")).ok()?;
+        if CorruptionCause::of(&reason) != CorruptionCause::DamagedRange {
+            return None;
+        }
         let config = self.config.as_deref().unwrap_or(Path::new("FILE")).display();
         let setting = |name: &str| Some(format!("{name}={} ", self.variable(name)?));
         let names = ["RAFTBANKD_NODE__ID", "RAFTBANKD_NODE__DATA_DIR", "RAFTBANKD_NODE__KEY"];

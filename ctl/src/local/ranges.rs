@@ -28,7 +28,7 @@ pub fn count(dir: &Path) -> Result<u64, RangeError> {
     };
     let named = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok());
     // Like a start, this ignores any directory past the active range.
-    let newest = named.max().filter(|_| active.is_none());
+    let newest = if active.is_none() { named.max() } else { None };
     let mut first = 0;
     let mut count = 0;
     while Some(first) < active || Some(first) <= newest {

@@ -32,7 +32,10 @@ pub fn nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
     }
     // Without an installation, default to a stopped development cluster.
     let is_installed = root.join("etc/raftbank/raftbankd.toml").exists();
-    vec![of_dev.into_iter().next().filter(|_| !is_installed).unwrap_or(packaged)]
+    match of_dev.into_iter().next() {
+        Some(socket) if !is_installed => vec![socket],
+        _ => vec![packaged],
+    }
 }
 
 /// Replaces the directory of a development cluster by its nodes' sockets, those that exist first.

@@ -119,7 +119,7 @@ fn parse(name: &str, text: &str) -> Unit {
         active: take("ActiveState"),
         sub: take("SubState"),
         enabled: take("UnitFileState"),
-        exit_code: take("ExecMainStatus").parse().ok().filter(|_| exited),
+        exit_code: if exited { take("ExecMainStatus").parse().ok() } else { None },
         restarts: take("NRestarts").parse().unwrap_or(0),
         pid: take("MainPID").parse().ok().filter(|pid| *pid != 0),
         has_overrides: take("Environment").contains("RAFTBANK") || !take("EnvironmentFiles").is_empty(),

@@ -27,7 +27,7 @@ pub async fn text(context: &Context, request: &Request, report: &WriteReport) ->
     let mut frozen = Vec::new();
     for after in report.balances.iter().filter(|after| !after.name.is_world()).take(BALANCES_SHOWN + 1) {
         // A retry changes nothing, and a later request may have undone the first attempt.
-        let mut is_frozen = freezes.filter(|_| !report.written.duplicate);
+        let mut is_frozen = if report.written.duplicate { None } else { freezes };
         if is_frozen.is_none() && (freezes.is_some() || after.held > 0) {
             is_frozen =
                 timeout_at(deadline, context.node.is_frozen(&after.name, local)).await.ok().and_then(Result::ok);

@@ -2,6 +2,7 @@
 
 mod balances;
 
+use raftbank_api::causes::without_step_label;
 use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
@@ -85,11 +86,13 @@ pub fn not_built(error: ApiError) -> Failure {
 pub async fn send_built(context: &mut Context, write: WriteArgs, date: DateArg, built: Built) -> Result<(), Failure> {
     let is_remainder = built.is_remainder;
     let operation = built.into_operation().map_err(|failed| failed.error)?;
-    let sent = submit(context, write, date, operation, is_remainder).await;
-    sent.map_err(|failure| match failure.message.strip_prefix("step 0: ") {
-        Some(message) if !context.out.is_json() => Failure { message: message.to_owned(), ..failure },
-        _ => failure,
-    })
+    let Err(mut failure) = submit(context, write, date, operation, is_remainder).await else { return Ok(()) };
+    if let Some(step) = failure.culprit.step
+        && !context.out.is_json()
+    {
+        failure.message = without_step_label(&failure.message, step);
+    }
+    Err(failure)
 }
 
 /// Builds the request from an operation and the write flags.

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use raftbank_api::corruption::{BEYOND_REPAIR, is_repairable};
+use raftbank_api::causes::{CorruptionCause, is_failed_index_write};
 use raftbank_os::file::{read_prefix_from, sync_dir};
 use raftbank_service::Failure;
 
@@ -17,30 +17,40 @@ const REASON_BYTES_MAX: u64 = 4096;
 pub fn check(data_dir: &Path) -> Result<(), Failure> {
     match read(data_dir)? {
         None => Ok(()),
-        // Only 0.3.0 wrote this: a wrapped system error from writing the index.
-        Some(reason) if reason.contains("LsmTreeError: Io(Custom") => Err(Failure::Corrupt(format!(
+        Some(reason) => Err(Failure::Corrupt(explain(&reason, data_dir))),
+    }
+}
+
+/// Says what the flag means, and how to resolve it.
+fn explain(reason: &str, data_dir: &Path) -> String {
+    let dir = data_dir.display();
+    if is_failed_index_write(reason) {
+        return format!(
             "release 0.3.0 flagged this node as corrupt because it could not write the index, probably on a full \
-             disk. The log should be intact: free space, run `raftbankd --verify {}`, and if that passes, delete {} \
+             disk. The log should be intact: free space, run `raftbankd --verify {dir}`, and if that passes, delete {} \
              and start the node (compatibility.md, Flagged as corrupt after a full disk)",
-            data_dir.display(),
             file(data_dir).display(),
-        ))),
-        Some(reason) if is_repairable(&reason) => Err(Failure::Corrupt(format!(
-            "a previous run of this node stopped on damage to its old history. Run `raftbankd --repair` with this \
-             node's configuration, which rewrites that history from the index, and start the node again. The damage: {}",
-            reason.split("; ").next().unwrap_or_default(),
-        ))),
-        Some(reason) if reason.contains(BEYOND_REPAIR) => {
-            Err(Failure::Corrupt(format!("a previous run of this node stopped, and the cause is unresolved: {reason}")))
+        );
+    }
+    match CorruptionCause::of(reason) {
+        CorruptionCause::DamagedRange => {
+            // The rest of the reason is the old release's advice, which would discard the data directory.
+            let damage = reason.split("; ").next().unwrap_or_default();
+            format!(
+                "a previous run of this node stopped on damage to its old history. Run `raftbankd --repair` with this \
+                 node's configuration, which rewrites that history from the index, and start the node again. The \
+                 damage: {damage}"
+            )
         }
-        Some(reason) => Err(Failure::Corrupt(format!(
+        CorruptionCause::BeyondRepair => {
+            format!("a previous run of this node stopped, and the cause is unresolved: {reason}")
+        }
+        _ => format!(
             "a previous run of this node stopped on corruption, which is still unresolved: {reason} Compare with \
-             the other nodes first (`bankctl verify` on each, `raftbankd --verify {}` here). If this node is the \
-             corrupt one, move {} aside (it can be deleted once the node has caught up) and re-add the node by \
-             running `bankctl member add` on another member. If it is the only member, restore a backup.",
-            data_dir.display(),
-            data_dir.display(),
-        ))),
+             the other nodes first (`bankctl verify` on each, `raftbankd --verify {dir}` here). If this node is the \
+             corrupt one, move {dir} aside (it can be deleted once the node has caught up) and re-add the node by \
+             running `bankctl member add` on another member. If it is the only member, restore a backup."
+        ),
     }
 }
 

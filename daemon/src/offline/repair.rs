@@ -1,6 +1,6 @@
 //! `--repair`: reads every sealed range of a stopped node, and rewrites the damaged ones from its index.
 
-use raftbank_api::corruption::{BEYOND_REPAIR, is_repairable};
+use raftbank_api::causes::CorruptionCause;
 use raftbank_service::{Failure, output};
 use raftbank_store::{
     Damage, Expected, Reader, ScrubPosition, SledReader, SledStore, Store, StoreError, is_index_corrupt,
@@ -31,11 +31,11 @@ pub fn require_data(config: &Config) -> Result<(), Failure> {
 pub fn run(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
     let flag = corruption_flag::read(dir)?;
-    // The last message does not say which range has the record. If it is the active one, the store does not open.
-    let is_worth_trying = |reason: &str| {
-        is_repairable(reason) || reason.contains(BEYOND_REPAIR) || reason.contains("does not match its digest")
-    };
-    if let Some(reason) = flag.as_ref().filter(|reason| !is_worth_trying(reason)) {
+    // A damaged record may be in a sealed range, so it is worth a try. If it is in the active range, the store does not
+    // open.
+    if let Some(reason) = &flag
+        && CorruptionCause::of(reason) == CorruptionCause::Other
+    {
         return Err(Failure::Corrupt(format!(
             "nothing was changed: --repair only rewrites sealed log ranges, but this node stopped for another reason: \
              {reason}"

@@ -73,7 +73,9 @@ impl Fencing {
             self.is_incumbent = node.is_incumbent();
             paths.set_incumbent(self.is_incumbent.then_some(self.process.current));
         }
-        if let Some(fence) = node.fence().filter(|_| !self.is_fenced) {
+        if !self.is_fenced
+            && let Some(fence) = node.fence()
+        {
             self.is_fenced = true;
             paths.fence(fence.cause);
             // This blocks the event loop once, when the cluster no longer waits for it.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
+use raftbank_api::causes::RelayRefusal;
 use raftbank_api::relay_list::{LISTED_MAX, PORTABLE_MAX};
-use raftbank_api::relay_problem::is_second_connection;
 use raftbank_api::route::RelayListRequest;
 use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection};
 use raftbank_consensus::NodeId;
@@ -180,7 +180,7 @@ impl Relays {
 async fn ask(inquiry: Inquiry, address: String) -> Option<String> {
     match inquiry.ask(&address).await {
         Verdict::Unknown | Verdict::KnownBy(_) => None,
-        Verdict::Refused(why) if is_second_connection(&why) => None,
+        Verdict::Refused(why) if RelayRefusal::of(&why) == RelayRefusal::SecondConnection => None,
         Verdict::Refused(why) | Verdict::Unreachable(why) => Some(shortened(&why)),
     }
 }

@@ -4,7 +4,8 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{Finding, NODE_KEEPS_RUNNING};
+use raftbank_api::Finding;
+use raftbank_api::causes::NODE_KEEPS_RUNNING;
 use raftbank_store::{SledReader, StoreError, is_index_corrupt};
 use tokio::sync::mpsc::Sender;
 

@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::causes::{UNLINKED, unlinked_voters};
 use crate::{NodeRole, StatusReply};
 
 /// The number of records in [`ConsensusReply::log`], unless the log is shorter.
 pub const LOG_RECORDS_MAX: u64 = 8;
 
 const STANDING_MARKER: &str = "standing=";
-const UNLINKED: &str = "the leader has no working link to ";
 
 /// The finding about voters that a node hears, but that cannot work with its leader.
 #[doc(hidden)]
@@ -24,8 +24,7 @@ pub fn describe_unlinked(voters: &[&str]) -> String {
 #[doc(hidden)]
 pub fn is_unlinked(status: &StatusReply, voter: &str) -> bool {
     let finding = status.findings.iter().find(|finding| finding.check == CHECK_LINK);
-    let names = finding.and_then(|finding| finding.message.strip_prefix(UNLINKED)?.split(" (").next());
-    names.is_some_and(|names| names.split(", ").any(|name| name == voter))
+    finding.is_some_and(|finding| unlinked_voters(finding).contains(&voter))
 }
 
 /// A node's status together with its vote and the end of its log, all from one state.

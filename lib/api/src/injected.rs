@@ -1,6 +1,6 @@
 //! Describes injected network faults, in the same words for `status`, `doctor` and errors.
 
-use crate::{FailKind, Finding, LinkReply, PartitionReply, codes, printable};
+use crate::{FailKind, Finding, LinkReply, PartitionReply, causes, codes, printable};
 
 /// The name of their findings.
 pub const CHECK: &str = "relay.faults";
@@ -34,8 +34,7 @@ pub fn may_cause(kind: FailKind, code: &str) -> bool {
 /// Appends the faults that an error message does not name yet.
 pub fn mention(message: &mut String, faults: &[Finding]) {
     for fault in faults {
-        // The details may differ, because the remaining time counts down.
-        if !fault.message.split_once(':').is_some_and(|(subject, _)| message.contains(subject)) {
+        if !causes::mentions_fault(message, fault) {
             *message += &format!("; {}", fault.message);
         }
     }

@@ -10,10 +10,10 @@ mod account_page;
 #[doc(hidden)]
 pub mod catch_up;
 #[doc(hidden)]
+pub mod causes;
+#[doc(hidden)]
 pub mod codes;
 pub mod consensus;
-#[doc(hidden)]
-pub mod corruption;
 mod diagnosis;
 mod execute;
 pub mod fencing;
@@ -54,6 +54,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::causes::THIS_NODE;
+
 pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, Patterns};
 pub use diagnosis::{
     Diagnosis, Dropped, FolderFigures, MemberDiagnosis, Refused, RelayConnection, SOFTWARE_BYTES_MAX, SyncFigures,
@@ -86,8 +88,7 @@ pub use search::{
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{
-    BackupVerification, FREE_BYTES_WARNING, LastBackup, MaintenanceReply, NODE_KEEPS_RUNNING, START_SPARE_BYTES, Scrub,
-    StorageReply,
+    BackupVerification, FREE_BYTES_WARNING, LastBackup, MaintenanceReply, START_SPARE_BYTES, Scrub, StorageReply,
 };
 pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
 pub use turnover::{TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};
@@ -208,7 +209,7 @@ impl ApiError {
         if height >= height_min {
             return Ok(());
         }
-        let message = format!("this node is behind: it is at block {height}, but block {height_min} is required");
+        let message = format!("{THIS_NODE} is behind: it is at block {height}, but block {height_min} is required");
         Err(Self::new(FailKind::NotExecuted, "lagging", message))
     }
 

@@ -1,7 +1,6 @@
 //! Relay problems that need an operator.
-//!
-//! [`RelayConnection::refused`](crate::RelayConnection::refused) is released as free text and cannot take a code, so
-//! each problem is recognised by the first words of its message.
+
+use crate::causes::{RelayRefusal, phrase_of};
 
 /// The command that resets a relay's member list.
 const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd (on the relay's machine; the \
@@ -12,21 +11,13 @@ pub const TWO_CLUSTERS: &str = "stop nothing until you know which cluster is pro
                                 recovery or a drill. Compare the cluster line of `bankctl status` on all nodes with the \
                                 keys file that is in use; then stop only the other cluster's nodes, and keep their data";
 
-/// How a relay begins to refuse a node that is missing from a member list at least as new as the node's own. Never
-/// changes: relays of other versions send these words.
-const DELISTED: &str = "this node's key is not in the member list";
-
 /// Whether a relay has dropped this node from its member list. A relay takes that list from a quorum, and a removed
 /// voter stays on it until the removal is signed. The node is then cut off, so this is how it learns of the signatures.
 pub fn is_delisted(relays: &[crate::RelayConnection]) -> bool {
-    relays.iter().filter_map(|relay| relay.refused.as_deref()).any(|why| why.starts_with(DELISTED))
-}
-
-/// Whether a relay refuses a node because it already serves that node, by another route or as a clone.
-#[doc(hidden)]
-pub fn is_second_connection(refusal: &str) -> bool {
-    // Never changes: relays of other versions send these words.
-    refusal.contains("two processes")
+    relays
+        .iter()
+        .filter_map(|relay| relay.refused.as_deref())
+        .any(|why| RelayRefusal::of(why) == RelayRefusal::Delisted)
 }
 
 /// The advice for a delisted node. A relay admits a removed voter until its removal is signed, but it is not trusted.
@@ -51,12 +42,15 @@ impl RelayProblem {
 
     /// The problem that a message describes.
     pub fn of(message: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|problem| message.starts_with(problem.prefix()))
+        match RelayRefusal::of(message) {
+            RelayRefusal::Problem(problem) => Some(problem),
+            _ => None,
+        }
     }
 
     /// The message for this problem, which [`RelayProblem::of`] recognises.
     pub fn message(self, detail: &str) -> String {
-        format!("{}: {detail}", self.prefix())
+        format!("{}: {detail}", phrase_of(self))
     }
 
     /// The name of its finding.
@@ -82,15 +76,6 @@ impl RelayProblem {
                  {TWO_CLUSTERS}. Only if the relay is this cluster's: copy /etc/raftbank/relay.secret from a working \
                  member, and restart raftbankd (or raftbank-relayd, if no node can connect)"
             ),
-        }
-    }
-
-    /// Never changes: relays of other versions send these words.
-    fn prefix(self) -> &'static str {
-        match self {
-            Self::OtherCluster => "this relay serves another bank",
-            Self::StaleMembers => "this relay missed member changes",
-            Self::WrongSecret => "this relay has another secret (relay.secret), or is no raftbank relay",
         }
     }
 }

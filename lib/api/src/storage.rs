@@ -43,10 +43,6 @@ pub struct BackupVerification {
     pub passed: Option<bool>,
 }
 
-/// Ends the problem of a verification that has only found damage which the node repairs by itself.
-#[doc(hidden)]
-pub const NODE_KEEPS_RUNNING: &str = "No payment was lost, and the node keeps running";
-
 /// With less free space, an operator should act.
 #[doc(hidden)]
 pub const FREE_BYTES_WARNING: u64 = 1 << 30;

@@ -3,6 +3,7 @@
 //! The single verb is used wherever it can do the job, because it works at feature level 1 and is what programs that
 //! follow the chain expect. Everything else is a transaction of one step.
 
+use raftbank_api::causes::HAS_NO_STEP;
 use raftbank_api::{ApiError, FailKind, HeldRow, NodeReply, RefundQuery, RefundReply};
 use raftbank_ledger::{
     Asset, Entry, Money, Operation, Original, Outcome, Refundable, Remainder, Request, RequestId, Step, Transaction,
@@ -48,7 +49,7 @@ impl Facts {
             .collect();
         let why = match step {
             _ if assets.iter().any(Option::is_some) => return Ok(assets),
-            Some(step) => format!("the payment has no step {step} that can be refunded; steps count from 0"),
+            Some(step) => format!("the payment {HAS_NO_STEP} {step} that can be refunded; steps count from 0"),
             None => "the request moved no money or contains only refunds, so there is nothing to refund".to_owned(),
         };
         Err(self.not_reversible(payment, &why))

@@ -1,5 +1,6 @@
 //! Copies of a member: telling a duplicate who has its place, and telling the cluster about a fenced node.
 
+use raftbank_api::causes::TWO_PROCESSES;
 use raftbank_api::fencing::{FencedNode, Incumbent};
 use raftbank_wire::admission::Hello;
 use raftbank_wire::control::{self, Control};
@@ -34,6 +35,6 @@ impl HubState {
 
 /// Builds the refusal for a member's second connection.
 pub(super) fn already_connected(node: &str) -> Refusal {
-    let message = format!("{node} already has a live connection: two processes must not run as the same node");
+    let message = format!("{node} already has a live connection: {TWO_PROCESSES} must not run as the same node");
     Refusal { code: "already_connected", message }
 }

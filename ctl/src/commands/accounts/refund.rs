@@ -1,10 +1,11 @@
 //! `refund` (alias `reverse`): refunds a payment.
 
 use clap::Args;
+use raftbank_api::causes::{ErrorCause, without_step_label};
 use raftbank_api::codes;
 use raftbank_client::bodies::NewStep;
 use raftbank_client::{Form, request_id};
-use raftbank_ledger::Operation;
+use raftbank_ledger::{Operation, RequestId};
 
 use crate::args::{AmountArg, AssetArg, DateArg, MemoArg, WriteArgs, number};
 use crate::context::Context;
@@ -54,25 +55,32 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
     let asset = args.asset.asset;
     let memo = args.memo.memo;
     let step = NewStep::Reverse { request: args.payment, step: args.step, amount, asset, memo, force: args.force };
-    let reversal = submit::build_step(context, &args.write, step, Form::Single).await;
-    if let Err(error) = &reversal
-        && error.code == codes::NOT_REVERSIBLE
-        && let Ok(found) = context.node.look_up_entry(&payment).await
-        && let Operation::Reverse { original, .. } = found.entry.request.operation
-    {
-        let hint =
-            format!("to pay it again, use bankctl transfer; to see the original payment: bankctl show {}", original.id);
-        return reversal.map(drop).map_err(|error| error.hint(hint));
-    }
-    let refund = reversal.map_err(|error| match error.message.contains(" step") {
-        true => error.hint(format!("bankctl show {payment} lists its steps; select one with --step N")),
-        false => error,
-    })?;
+    let refund = match submit::build_step(context, &args.write, step, Form::Single).await {
+        Ok(refund) => refund,
+        Err(failure) => return Err(with_hint(context, &payment, failure).await),
+    };
     submit::send_built(context, args.write, args.date, refund).await.map_err(|mut failure| {
         // The refund may be sent as a transaction of one step, whose number is not the one given with --step.
         if let Some(step) = failure.culprit.step.take() {
-            failure.message = failure.message.replacen(&format!("step {step}: "), "", 1);
+            failure.message = without_step_label(&failure.message, step);
         }
         failure
     })
+}
+
+/// Suggests what to do instead, if the user has named a refund, or a payment of which only a step can be refunded.
+async fn with_hint(context: &Context, payment: &RequestId, failure: Failure) -> Failure {
+    if failure.code == codes::NOT_REVERSIBLE
+        && let Ok(found) = context.node.look_up_entry(payment).await
+        && let Operation::Reverse { original, .. } = found.entry.request.operation
+    {
+        let original = original.id;
+        return failure.hint(format!(
+            "to pay it again, use bankctl transfer; to see the original payment: bankctl show {original}"
+        ));
+    }
+    if failure.cause == Some(ErrorCause::StepNeeded) {
+        return failure.hint(format!("bankctl show {payment} lists its steps; select one with --step N"));
+    }
+    failure
 }

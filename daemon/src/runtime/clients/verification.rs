@@ -1,6 +1,7 @@
 //! Serves `bankctl verify`. It reports damage even if the node has repaired it on the way.
 
-use raftbank_api::{FailKind, NODE_KEEPS_RUNNING, NodeReply, VerifiedReply};
+use raftbank_api::causes::NODE_KEEPS_RUNNING;
+use raftbank_api::{FailKind, NodeReply, VerifiedReply};
 use raftbank_query::{Error, Sink};
 use raftbank_store::{SledReader, is_index_corrupt};
 
@@ -36,7 +37,7 @@ pub(super) fn run(
         Verdict::Cancelled => return Err(Error::Disconnected),
     };
     // The client's checkpoint may be forged, so a mismatch with it is no reason to stop this node.
-    let corruption = report.problem.clone().filter(|_| !report.contradicted);
+    let corruption = if report.contradicted { None } else { report.problem.clone() };
     let repaired =
         |what| format!("{what}. It was repaired from the index, and the chain verifies. {NODE_KEEPS_RUNNING}");
     let problem = report.problem.or(damage.map(repaired));

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftbank_api::causes::step_label;
 use raftbank_api::{ASSETS_ASKED_MAX, ApiError, FactsQuery, FactsReply, HeldRow, NodeReply, NodeRequest, UNSUPPORTED};
 use raftbank_ledger::{
     Asset, Assets, Entry, Leg, Money, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
@@ -85,7 +86,7 @@ pub struct StepError {
 
 impl From<StepError> for ApiError {
     fn from(StepError { step, error }: StepError) -> Self {
-        let step = step.map(|step| format!("step {step}: ")).unwrap_or_default();
+        let step = step.map(step_label).unwrap_or_default();
         Self { message: format!("{step}{}", error.message), ..error }
     }
 }
@@ -132,7 +133,11 @@ impl<'a> Draft<'a> {
         query.accounts.retain(|name| account(name).is_ok());
         query.holds.retain(|id| request_id(id).is_ok());
         query.payments.retain(|(id, _)| request_id(id).is_ok());
-        query.entries.extend(self.id.filter(|_| self.is_remainder()).map(ToString::to_string));
+        if let Some(id) = self.id
+            && self.is_remainder()
+        {
+            query.entries.push(id.to_string());
+        }
         query
     }
 }

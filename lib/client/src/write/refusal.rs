@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raftbank_api::causes::step_label;
 use raftbank_api::{ApiError, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written};
 use raftbank_ledger::{Account, Entry, Operation, Pending, Request};
 use raftbank_query::recorded_cause;
@@ -35,7 +36,7 @@ impl Culprit {
     /// Adds the leg or step and the account to a refusal's message.
     pub fn describe(&self, message: &str) -> String {
         let leg = self.leg.map(|leg| format!("leg {leg}: "));
-        let leg = leg.or(self.step.map(|step| format!("step {step}: "))).unwrap_or_default();
+        let leg = leg.or(self.step.map(step_label)).unwrap_or_default();
         let account = self.account.as_ref().map(|account| format!(": {account}")).unwrap_or_default();
         format!("{leg}{message}{account}")
     }

@@ -9,6 +9,7 @@ mod estimate;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
+use raftbank_client::api::causes;
 use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth, largest_connected_group};
 use raftbank_client::api::{Finding, Level, MemberPart, StatusReply};
 use tokio::net::UnixStream;
@@ -16,9 +17,6 @@ use tokio::net::UnixStream;
 use self::estimate::estimate;
 use crate::members::{self, FORKED, Member, NodeView, UNREACHABLE};
 use crate::words::{counted, listed};
-
-/// How a node begins its finding about a lost quorum. One node alone cannot tell which of the two is true.
-const STALLED_OR_CUT_OFF: &str = "the cluster is stalled or is running without this node";
 
 /// A verdict names at most this many voters that miss another.
 const BROKEN_LINKS_SHOWN: usize = 4;
@@ -96,7 +94,7 @@ impl Verdict {
             Availability::Unknown => return,
         };
         for finding in findings {
-            finding.message = finding.message.replace(STALLED_OR_CUT_OFF, &fact);
+            causes::resolve_stalled_or_cut_off(finding, &fact);
         }
     }
 }
@@ -149,7 +147,10 @@ impl Evidence<'_> {
 
     fn has_credible_leader(&self, node: &NodeView) -> bool {
         let status = &node.status;
-        let Some(leader) = status.leader.as_deref().filter(|_| !is_fenced(status)) else { return false };
+        let Some(leader) = status.leader.as_deref() else { return false };
+        if is_fenced(status) {
+            return false;
+        }
         if self.status_of(leader).is_none_or(is_fenced) {
             return reaches(status, leader);
         }
@@ -207,7 +208,9 @@ impl Evidence<'_> {
         let working: Vec<_> = report.voters().filter(|voter| self.impairment(voter).is_none()).collect();
         let mut tolerance = largest_connected_group(&working).saturating_sub(report.quorum());
         impaired += &describe_broken_links(&working);
-        if let Some((spare, why)) = spare_relays(&report).filter(|_| voters > 1) {
+        if voters > 1
+            && let Some((spare, why)) = spare_relays(&report)
+        {
             if spare < tolerance || report.relays_working < report.relays_listed {
                 impaired += &why;
             }

@@ -1,9 +1,10 @@
 //! How a node finds out that it is a copy, and leaves the cluster.
 
+use raftbank_api::causes::HAD_SEEN;
 use raftbank_api::fencing::{FenceCause, Incumbent};
 use raftbank_consensus::{Input, NodeId, Promise};
 
-use crate::fencing::state::{Fence, HAD_SEEN};
+use crate::fencing::state::Fence;
 use crate::message::Body;
 use crate::node::Node;
 use crate::rules;

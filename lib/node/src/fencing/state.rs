@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::causes;
 use raftbank_api::fencing::{ADDRESS_BYTES_MAX, FenceCause, FencedNode, Incumbent};
 use raftbank_api::printable;
 use raftbank_consensus::{NodeId, Promise};
@@ -12,9 +13,6 @@ use crate::rules;
 /// The error message for the requests at a fenced node.
 pub(crate) const IS_FENCED: &str =
     "this node is a copy of a member and stays out of the cluster; bankctl status says what to do";
-
-/// In the evidence against an old copy, this follows the name of the member that has exposed it.
-pub(crate) const HAD_SEEN: &str = " had seen it";
 
 /// How long relays must keep naming the same incumbent.
 const CONFIRM_MS: u64 = 2_000;
@@ -33,9 +31,9 @@ pub struct Fence {
 }
 
 impl Fence {
-    /// Returns the member that has exposed an old copy. A released data directory has its name only in the text.
+    /// Returns the member that has exposed an old copy.
     pub(super) fn exposed_by(&self) -> Option<&str> {
-        self.evidence.split_once(HAD_SEEN).map(|(name, _)| name)
+        causes::exposed_by(&self.evidence)
     }
 }
 

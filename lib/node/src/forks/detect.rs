@@ -1,11 +1,12 @@
 //! The exchange in which two nodes compare their chains, and what follows from a difference.
 
+use raftbank_api::causes::HAD_SEEN;
 use raftbank_api::fencing::FenceCause;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 
 use crate::action::Action;
-use crate::fencing::state::{Fence, HAD_SEEN};
+use crate::fencing::state::Fence;
 use crate::forks::state::{Fork, Outcome};
 use crate::message::{Body, ChainReport, Verdict};
 use crate::node::Node;

@@ -2,6 +2,7 @@
 
 use raftbank_api::Finding;
 use raftbank_api::catch_up::{CatchUp, Sample};
+use raftbank_api::causes::STALLED_OR_CUT_OFF;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_problem::{IF_REMOVED, RelayProblem, is_delisted};
 use raftbank_consensus::{NodeId, Status};
@@ -252,10 +253,8 @@ impl Node {
             let message = format!("{reachable} of {all} members are reachable; missing: {missing}");
             return Some(Finding::warning(check, message, remedy.to_owned() + &takeover.unwrap_or_default()));
         }
-        let message = format!(
-            "the cluster is stalled or is running without this node: {voters_reachable} of {voters} voters are \
-             reachable; missing: {missing}"
-        );
+        let message =
+            format!("{STALLED_OR_CUT_OFF}: {voters_reachable} of {voters} voters are reachable; missing: {missing}");
         Some(Finding::problem(
             check,
             message,

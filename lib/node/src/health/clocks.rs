@@ -1,6 +1,7 @@
 //! Health checks of the wall clocks.
 
 use raftbank_api::Finding;
+use raftbank_api::causes::THIS_NODE;
 use raftbank_ledger::Day;
 
 use crate::context::Context;
@@ -33,14 +34,14 @@ impl Peers {
         let high = clocks[clocks.len() / 2];
         let is_split = high - low > SKEW_MS_MAX;
         let others = self.reachable(cx).filter_map(|(id, peer)| Some((cx.name(id), peer.clock_ms(cx)?)));
-        let all = others.chain([("this node", own)]);
+        let all = others.chain([(THIS_NODE, own)]);
         let from = if is_split { own } else { low };
         let (who, clock) = all.max_by_key(|(_, clock)| clock.abs_diff(from))?;
         let apart = format_duration(clock.abs_diff(from));
         let message = match clock < from {
             _ if is_split => {
                 format!(
-                    "the clocks of this node and {who} are {apart} apart, and there is no quorum to decide which is \
+                    "the clocks of {THIS_NODE} and {who} are {apart} apart, and there is no quorum to decide which is \
                      correct"
                 )
             }

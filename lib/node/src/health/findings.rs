@@ -101,7 +101,8 @@ impl Health {
                     cx.notice(notice);
                 }
             }
-            // The list of missing members already has durations, and a fork may be older than this process.
+            // Parentheses must not follow each other, as they would after the durations of missing members. A fork may
+            // be older than this process.
             if !finding.message.ends_with(')') && finding.check != CHECK_FORKED {
                 finding.message += &format!(" (for {})", format_duration(lasted_ms));
             }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use raftbank_api::Finding;
+use raftbank_api::causes::RelayRefusal;
 use raftbank_api::relay_list::{
     LISTED_MAX, LinkState, ListedRelay, RelayList, RelayReport, RelayRoute, check_address, command, host, is_loopback,
     needed,
 };
-use raftbank_api::relay_problem::is_second_connection;
 
 use super::address::Path;
 use super::known::{Configured, Known, Origin};
@@ -108,7 +108,8 @@ impl<'a> View<'a> {
     /// Whether the relay refuses a link because this node has reached it by another route. Between two addresses that
     /// are both meant to work, the same refusal is reported: a clone of this node may be running.
     pub fn is_alias(&self, link: &LinkState) -> bool {
-        let is_second = link.connection.refused.as_deref().is_some_and(is_second_connection);
+        let is_second =
+            link.connection.refused.as_deref().map(RelayRefusal::of) == Some(RelayRefusal::SecondConnection);
         match self.standing(link.address()).is_expected() {
             true => is_second && self.spare_routes() > 0,
             false => is_second && self.connected().next().is_some(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use raftbank_api::causes::NO_QUORUM;
 use raftbank_api::{ApiError, FailKind, MANY_REQUESTS_MAX, NodeReply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Executed, RequestId, State};
@@ -135,7 +136,7 @@ fn without_outcome(tracked: &TrackedRequest, has_copy: bool, leader: &str) -> No
             return failed(FailKind::NotExecuted, code, message);
         }
         RequestKind::Read(_) => {
-            let message = format!("no majority of voters responded in time ({leader})");
+            let message = format!("{NO_QUORUM} of voters responded in time ({leader})");
             let (code, message) = declined.unwrap_or(("timeout", &message));
             return failed(FailKind::NotExecuted, code, message);
         }

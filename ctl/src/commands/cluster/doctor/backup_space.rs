@@ -21,19 +21,25 @@ pub fn directories() -> Vec<PathBuf> {
     dirs
 }
 
-/// Adds the backups in `dir` to a finding about a lack of space, if they are on the file system of `data_dir`.
-pub fn explain(finding: &mut Finding, data_dir: &Path, dir: &Path, limit: Duration) {
+/// Adds the backups in `dirs` to a finding about a lack of space, if they are on the file system of `data_dir`. It
+/// spends at most `limit` on measuring each directory.
+pub fn explain(finding: &mut Finding, data_dir: &Path, dirs: &[PathBuf], limit: Duration) {
+    if finding.level < Level::Warning {
+        return;
+    }
     let device = |path: &Path| fs::metadata(path).ok().map(|metadata| metadata.dev());
-    if finding.level < Level::Warning || device(dir) != device(data_dir) {
-        return;
+    let mut first_named = None;
+    for dir in dirs.iter().filter(|dir| device(dir) == device(data_dir)) {
+        let (used, is_complete) = disk_usage(dir, Instant::now() + limit);
+        if used > 0 {
+            let bound = if is_complete { "" } else { "at least " };
+            finding.message += &format!("; the backups in {} take {bound}{}", dir.display(), bytes(used));
+            first_named.get_or_insert(dir);
+        }
     }
-    let (used, is_complete) = disk_usage(dir, Instant::now() + limit);
-    if used == 0 {
-        return;
-    }
-    let bound = if is_complete { "" } else { "at least " };
-    finding.message += &format!("; the backups in {} take {bound}{}", dir.display(), bytes(used));
-    if let Some(remedy) = finding.remedy.as_mut().filter(|remedy| !remedy.contains("BACKUP_KEEP")) {
+    if let Some(dir) = first_named
+        && let Some(remedy) = &mut finding.remedy
+    {
         *remedy += &format!(
             ". To keep fewer backups, run bankctl backup prune {} --keep 1, and lower BACKUP_KEEP (backup.md, Settings)",
             dir.display()
@@ -51,7 +57,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let is_named = |level, data_dir: &Path| {
             let mut finding = Finding { level, ..Finding::warning("disk.space", "1 MiB free", "free up space") };
-            explain(&mut finding, data_dir, dir.path(), Duration::from_secs(600));
+            explain(&mut finding, data_dir, &[dir.path().to_owned()], Duration::from_secs(600));
             finding.message.contains("the backups in") && finding.remedy.unwrap().contains("BACKUP_KEEP")
         };
         assert!(!is_named(Level::Warning, dir.path()), "there are none");

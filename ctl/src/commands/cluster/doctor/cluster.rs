@@ -50,8 +50,10 @@ fn absent(view: &HostView) -> Finding {
     if view.is_relay_only() {
         return Finding::note(check, "this machine runs a relay but no node");
     }
-    let error = view.diagnosis.as_ref().err().filter(|_| why.code == codes::SILENT);
-    let message = error.map_or_else(|| why.message.clone(), |error| format!("{}: {error}", why.message));
+    let message = match &view.diagnosis {
+        Err(error) if why.code == codes::SILENT => format!("{}: {error}", why.message),
+        _ => why.message.clone(),
+    };
     let level = if why.code == codes::PERMISSION_DENIED { Level::Note } else { Level::Problem };
     Finding { level, ..Finding::problem(check, message, why.next.join("; ")) }
 }

@@ -1,8 +1,9 @@
-//! Checks the configuration files. The daemons validate them; this checks that they agree with each other.
+//! Checks the configuration files and the genesis file, and whether an installation or a recovery was interrupted.
 
 use std::path::Path;
 
 use raftbank_api::Finding;
+use raftbank_api::causes;
 
 use super::view::HostView;
 use crate::local::command::{self, ProcessOutput};
@@ -27,7 +28,7 @@ pub async fn check(view: &HostView) -> (Vec<Finding>, Option<String>) {
     (findings, cluster_id)
 }
 
-/// Also returns the genesis file's cluster id.
+/// Checks the node's configuration with `raftbankd --check-config`, which also reports the genesis file's cluster id.
 async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
     let check = "config.node";
     if view.is_relay_only() {
@@ -50,15 +51,14 @@ async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
     }
     match validated(check, "raftbankd", path, &view.paths.environment, view, &command).await {
         Ok(report) => {
-            let node = value(&report, "node");
-            let name = value(&report, "bank");
-            let node = node.unwrap_or_default();
-            let name = name.unwrap_or_default();
+            let node = value(&report, "node").unwrap_or_default();
+            // The report's label for the cluster's name is "bank".
+            let name = value(&report, "bank").unwrap_or_default();
             let finding = Finding::ok(check, format!("{} is valid: {node} in cluster {name:?}", path.display()));
             (Some(finding), value(&report, "cluster id").map(str::to_owned))
         }
         // The genesis file alone may be hidden from this user.
-        Err(finding) if !view.caller.root && finding.message.contains("Permission denied") => (
+        Err(finding) if !view.caller.root && causes::is_permission_denied(&finding.message) => (
             Some(Finding::note(check, format!("this user cannot read all of the configuration: {}", finding.message))),
             None,
         ),
@@ -68,7 +68,8 @@ async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
 
 /// Returns `None` if there is no local relay and none was specified.
 async fn relay(view: &HostView) -> Option<Finding> {
-    if !view.is_relay_specified && view.relay_diagnosis.is_err() {
+    let has_local_relay = view.relay_diagnosis.is_ok();
+    if !view.is_relay_specified && !has_local_relay {
         return None;
     }
     let check = "config.relay";
@@ -119,12 +120,15 @@ pub fn installation(view: &HostView) -> Vec<Finding> {
     let remedy = match view.data_dir().and_then(|dir| restore::unfinished(etc, dir)) {
         Some(why) => why.next.join("; "),
         None => {
-            let command = Some(restore::command_file(etc)).filter(|file| file.exists());
+            let mut mark_as_done = format!("echo installed > {}", record.display());
+            // An interrupted `install --restore` has saved its command line, which would keep it marked as unfinished.
+            let saved_command = restore::command_file(etc);
+            if saved_command.exists() {
+                mark_as_done = format!("rm {}; {mark_as_done}", saved_command.display());
+            }
             format!(
-                "run it again with the same bundle and options. If you completed the set-up by hand instead: {}echo \
-                 installed > {}",
-                command.map(|file| format!("rm {}; ", file.display())).unwrap_or_default(),
-                record.display()
+                "run it again with the same bundle and options. If you completed the set-up by hand instead: \
+                 {mark_as_done}"
             )
         }
     };

@@ -203,7 +203,8 @@ fn socket(path: &Path, check: &'static str, findings: &mut Vec<Finding>) {
     } else {
         findings.push(Finding::ok(check, format!("{}: mode {mode:04o}, group {group}", path.display())));
     }
-    if let Some(dir) = path.parent().filter(|_| packaged.is_some())
+    if packaged.is_some()
+        && let Some(dir) = path.parent()
         && let Ok(meta) = fs::metadata(dir)
         && meta.mode() & 0o027 != 0
     {

@@ -29,9 +29,7 @@ pub fn check(view: &HostView) -> Vec<Finding> {
     findings.push(kind(existing));
     findings.extend(mount(existing));
     if let Some(mut finding) = space(view, existing) {
-        for backups in backup_space::directories() {
-            backup_space::explain(&mut finding, existing, &backups, view.limit / 6);
-        }
+        backup_space::explain(&mut finding, existing, &backup_space::directories(), view.limit / 6);
         findings.push(finding);
     }
     findings
@@ -184,8 +182,11 @@ fn inodes(dir: &Path, total: u64, free: u64) -> Option<Finding> {
 
 /// A start that has failed for lack of inodes frees those that it took, so a few may be left.
 fn inodes_to_start(dir: &Path, total: u64, free: u64) -> Option<Finding> {
+    if free >= START_INODES {
+        return None;
+    }
     let message = format!("only {free} inodes are free, but a start needs up to {START_INODES}");
-    inodes(dir, total, 0).filter(|_| free < START_INODES).map(|finding| Finding { message, ..finding })
+    inodes(dir, total, 0).map(|finding| Finding { message, ..finding })
 }
 
 fn free_space(free: u64, total: u64) -> Finding {

@@ -21,8 +21,12 @@ const SLOW_LOOKUP: Duration = Duration::from_secs(1);
 /// Probes the relays that the node uses and, unless the cluster has a list, those in its configuration.
 pub async fn check(view: &HostView) -> Vec<Finding> {
     let in_use = view.diagnosed().map_or(&[][..], |diagnosis| &diagnosis.relays);
-    let configured = view.node.iter().filter(|_| view.relay_list.is_none()).flat_map(|node| &node.relays);
-    let others = configured.filter(|address| in_use.iter().all(|relay| relay.address != **address));
+    // A stored relay list replaces the addresses in the configuration.
+    let configured = match &view.node {
+        Ok(node) if view.relay_list.is_none() => node.relays.as_slice(),
+        _ => &[],
+    };
+    let others = configured.iter().filter(|address| in_use.iter().all(|relay| relay.address != **address));
     let relays = in_use.iter().map(|relay| (&relay.address, relay.connected)).chain(others.map(|other| (other, false)));
     let mut probes = Vec::new();
     for (address, is_connected) in relays {

@@ -1,7 +1,8 @@
 //! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
+use raftbank_api::causes::RelayRefusal;
 use raftbank_api::relay_list::{MOVING, command};
-use raftbank_api::relay_problem::{RelayProblem, is_second_connection};
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_api::{Finding, codes};
 use raftbank_frontend::words::counted;
 
@@ -16,7 +17,9 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     findings.extend(view.node_findings("relay."));
     findings.extend(refused(view));
     // A member may still depend on it.
-    findings.extend(unused(view).filter(|_| view.node_findings(MOVING).is_empty()));
+    if view.node_findings(MOVING).is_empty() {
+        findings.extend(unused(view));
+    }
     findings.extend(outdated(view));
     // The node names the faults, which says more.
     findings.extend(faults(view).filter(|finding| view.node_findings(&finding.check).is_empty()));
@@ -24,12 +27,12 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
 }
 
 fn remedy(why: &str) -> String {
-    if let Some(problem) = RelayProblem::of(why) {
-        problem.remedy()
-    } else if is_second_connection(why) {
-        "two processes are running as this node, possibly on different machines; stop one".to_owned()
-    } else {
-        "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned()
+    match RelayRefusal::of(why) {
+        RelayRefusal::Problem(problem) => problem.remedy(),
+        RelayRefusal::SecondConnection => {
+            "two processes are running as this node, possibly on different machines; stop one".to_owned()
+        }
+        _ => "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned(),
     }
 }
 

@@ -29,7 +29,7 @@ pub async fn check(view: &HostView) -> Option<Vec<Finding>> {
     let read = move || {
         // `dev up` keeps its own token in the file, and has no second gateway that could miss one.
         let is_dev = config.with_file_name(CONTROL_SOCKET).exists();
-        gateway_tokens(&config).map(|tokens| GatewayTokens { in_file: tokens.in_file.filter(|_| !is_dev), ..tokens })
+        gateway_tokens(&config).map(|tokens| if is_dev { GatewayTokens { in_file: None, ..tokens } } else { tokens })
     };
     let gateway = in_time(view.limit / 2, read).await.ok()?.ok()?;
     let node = NodeClient::new(&view.paths.socket, view.limit / 2);

@@ -83,7 +83,8 @@ fn judge_relay(view: &HostView, status: &UnitStatus) -> Option<Finding> {
     if unit.active == "inactive" && unit.enabled != "enabled" {
         return None;
     }
-    let Some(lost) = services::lost_address(&view.relay_config, "relay").filter(|_| !unit.has_overrides) else {
+    let lost = if unit.has_overrides { None } else { services::lost_address(&view.relay_config, "relay") };
+    let Some(lost) = lost else {
         return judge("unit.relay", status, "");
     };
     let message = format!("{RELAY} cannot listen on {lost}: this machine does not have that address");
@@ -105,7 +106,7 @@ fn judge_gateway(view: &HostView, status: &UnitStatus) -> Option<Finding> {
         return Some(Finding::problem("unit.gateway", message, remedy));
     }
     // Only a node that responds is worth listing.
-    let config = config.filter(|_| view.diagnosed().is_some());
+    let config = if view.diagnosed().is_some() { config } else { None };
     let without_node = config.and_then(|config| services::gateway_without_node(config, &view.paths.socket));
     without_node.or_else(|| judge("unit.gateway", status, ""))
 }

@@ -116,8 +116,10 @@ impl HostView {
         let genesis = node.as_ref().ok().map(|node| files::genesis(&node.genesis));
         let relay_config = args.relay_config.clone().unwrap_or_else(|| config_of_relay(relay_socket));
         let relay = files::socket_of_relay(&relay_config);
-        let named = relay.as_ref().ok().cloned().flatten().filter(|_| args.relay_config.is_some());
-        let relay_socket = named.unwrap_or_else(|| relay_socket.to_owned());
+        let relay_socket = match &relay {
+            Ok(Some(socket)) if args.relay_config.is_some() => socket.clone(),
+            _ => relay_socket.to_owned(),
+        };
         let relay = relay.map(|_| ());
         Self {
             caller: CurrentUser::now(),

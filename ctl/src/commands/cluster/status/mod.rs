@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use raftbank_api::causes;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
 use raftbank_client::bodies::{FindingBody, StatusBody, StorageBody};
@@ -208,11 +209,10 @@ pub fn as_json(status: &StatusReply, storage: Option<&StorageReply>) -> Value {
 /// Returns the `condition` field, a one-word predecessor of `findings` that existing scripts read.
 fn condition(status: &StatusReply) -> Option<&'static str> {
     let is_joining = status.members.iter().any(|member| member.id == status.node && member.part == MemberPart::Joining);
-    // The finding is also raised for another member's clock.
-    let is_own_clock = |finding: &Finding| finding.check == "clock.offset" && finding.message.contains("this node");
+
     if is_joining {
         Some("rejoining")
-    } else if status.findings.iter().any(is_own_clock) {
+    } else if status.findings.iter().any(causes::blames_own_clock) {
         Some("clock_skew")
     } else if status.members.len() > 1 && !status.relays.iter().any(|relay| relay.connected) {
         Some("no_relay")

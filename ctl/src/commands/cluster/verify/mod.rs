@@ -7,7 +7,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::{FailKind, NODE_KEEPS_RUNNING, VerifiedReply};
+use raftbank_api::{FailKind, VerifiedReply, causes};
 use raftbank_client::signer;
 use raftbank_frontend::words::counted;
 use raftbank_ledger::Hash;
@@ -154,9 +154,10 @@ fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, 
             json_line(object);
             return Err(Failure::printed(FailKind::Corruption));
         }
-        let hint = match problem.ends_with(NODE_KEEPS_RUNNING) {
-            true => "check this node's disk (runbook.md, Damaged history)",
-            false => hint,
+        let hint = if causes::is_self_healing(problem) {
+            "check this node's disk (runbook.md, Damaged history)"
+        } else {
+            hint
         };
         return Err(not_valid("corruption", problem.as_str()).hint(hint));
     }

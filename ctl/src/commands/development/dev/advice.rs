@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use raftbank_api::{Finding, Level, codes, injected};
+use raftbank_api::{Finding, Level, causes, codes, injected};
 
 use super::layout;
 use crate::context::Context;
@@ -12,49 +12,77 @@ use crate::local::diagnosis;
 use crate::local::paths::{CONTROL_SOCKET, NodePaths};
 
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(250);
-/// What only an installation has.
-const INSTALLED: [&str; 3] = ["systemctl", "journalctl", "their machines"];
 
 /// Leaves the findings as they are unless the node at this socket belongs to a development cluster.
 pub fn adapt(findings: &mut [Finding], socket: &Path) {
     let Some(dir) = cluster_dir(socket) else { return };
-    let is_supervised = dir.join(CONTROL_SOCKET).exists();
-    let start = |name: &String| NodePaths::of_socket(&dir.join(format!("{name}.sock")), Path::new("/")).start_command();
-    let stopped = layout::stopped_processes(dir);
-    let has_faults = findings.iter().any(|finding| finding.check == injected::CHECK && finding.level > Level::Ok);
+    let cluster = DevCluster {
+        dir,
+        socket,
+        is_supervised: dir.join(CONTROL_SOCKET).exists(),
+        stopped: layout::stopped_processes(dir),
+        has_faults: findings.iter().any(|finding| finding.check == injected::CHECK && finding.level > Level::Ok),
+    };
     for finding in findings {
-        let is_backup = finding.check.starts_with("data.backup");
-        if is_backup && let Some((state, _timer)) = finding.message.split_once("; raftbank-backup.timer") {
-            finding.message = format!("{state}; bankctl backup DIR takes one");
+        // This note otherwise points to the backup timer.
+        if finding.check == "data.backup" && finding.level == Level::Note {
+            finding.message = "no backup was taken through this node yet; bankctl backup DIR takes one".to_owned();
         }
-        if let Some(remedy) =
-            finding.remedy.as_ref().filter(|remedy| INSTALLED.iter().any(|word| remedy.contains(word)))
+        if let Some(remedy) = &finding.remedy
+            && causes::assumes_installation(remedy)
         {
-            // A stopped node that is not among the missing members has been removed.
-            let is_needed = |name: &&String| {
-                finding.check != "cluster.majority"
-                    || name.starts_with(layout::RELAY)
-                    || finding.message.contains(&format!(" {name} ("))
-            };
-            let starts: Vec<_> = stopped.iter().filter(is_needed).map(start).collect();
-            let standby = remedy.find(". The standby").map_or("", |at| &remedy[at..]);
-            let advice = if finding.check == "cluster.removed" {
-                format!("stop it with bankctl dev kill {}", socket.file_stem().unwrap_or_default().display())
-            } else if is_backup {
-                "take a new backup with bankctl backup DIR".to_owned()
-            } else if has_faults && (starts.is_empty() || !is_supervised) {
-                "remove the injected faults first".to_owned()
-            } else if let Some(command) = NodePaths::of_socket(socket, Path::new("/")).resume_command() {
-                command
-            } else if !is_supervised {
-                "check the terminal of each node and relay".to_owned()
-            } else if starts.is_empty() {
-                format!("see the logs in {}", dir.join("logs").display())
-            } else {
-                starts.join("; ")
-            };
-            finding.remedy = Some(advice + standby);
+            let standby = causes::standby_advice(remedy).unwrap_or_default();
+            finding.remedy = Some(cluster.remedy(finding) + standby);
         }
+    }
+}
+
+/// The state of a development cluster, as far as it decides the advice.
+struct DevCluster<'a> {
+    dir: &'a Path,
+    /// The socket of the node whose findings are adapted.
+    socket: &'a Path,
+    /// Whether `dev up` is running. Otherwise the user runs each process in a terminal, or has stopped the cluster.
+    is_supervised: bool,
+    /// The names of the nodes and relays that are not running.
+    stopped: Vec<String>,
+    has_faults: bool,
+}
+
+impl DevCluster<'_> {
+    fn remedy(&self, finding: &Finding) -> String {
+        let starts = self.start_commands(finding);
+        if finding.check == "cluster.removed" {
+            format!("stop it with bankctl dev kill {}", self.socket.file_stem().unwrap_or_default().display())
+        } else if finding.check.starts_with("data.backup") {
+            "take a new backup with bankctl backup DIR".to_owned()
+        } else if self.has_faults && (starts.is_empty() || !self.is_supervised) {
+            "remove the injected faults first".to_owned()
+        } else if let Some(command) = NodePaths::of_socket(self.socket, Path::new("/")).resume_command() {
+            command
+        } else if !self.is_supervised {
+            "check the terminal of each node and relay".to_owned()
+        } else if starts.is_empty() {
+            format!("see the logs in {}", self.dir.join("logs").display())
+        } else {
+            starts.join("; ")
+        }
+    }
+
+    /// The commands that start the stopped processes that may have caused this finding.
+    fn start_commands(&self, finding: &Finding) -> Vec<String> {
+        let mut commands = Vec::new();
+        for name in &self.stopped {
+            // A stopped node that is not among the missing members has been removed.
+            let is_removed = finding.check == "cluster.majority"
+                && !name.starts_with(layout::RELAY)
+                && !causes::lists_as_missing(finding, name);
+            if !is_removed {
+                let socket = self.dir.join(format!("{name}.sock"));
+                commands.push(NodePaths::of_socket(&socket, Path::new("/")).start_command());
+            }
+        }
+        commands
     }
 }
 
