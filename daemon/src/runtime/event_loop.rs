@@ -80,7 +80,7 @@ struct EventLoop {
     ticker: Ticker,
     /// The version of the roster that the relays have.
     members_version: u64,
-    /// Likewise for the members that the node has met.
+    /// The version of the set of members that the node has met, as the links to the relays know it.
     known_version: usize,
     /// Since when the node has waited for a lookup.
     paused_since: Option<Instant>,
@@ -104,61 +104,91 @@ impl EventLoop {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {
                 return Ok(ended);
             }
-            if self.known_version != self.runtime.node.known_members_version() {
-                self.known_version = self.runtime.node.known_members_version();
-                self.runtime.paths.set_known(self.runtime.node.known_members().map(|id| id.0).collect());
-            }
-            self.runtime.paths.send_copies(Instant::now());
-            run_woken_tasks().await;
-            // Applied state alone is not worth a wakeup. It goes with the next block, tick or query of the index.
-            if self.runtime.disk.has_staged_group() {
-                self.runtime.disk.submit();
-            }
-            self.submit_for_queries();
-            self.log_notices().await;
-            self.runtime.supervisor.update(&self.runtime.node);
-            if self.driver.has_backlog() {
-                // The loop will not wait, so nothing else lets the socket tasks see what peers have sent.
-                tokio::task::yield_now().await;
-            }
-            let open = self.runtime.node.open_window();
-            self.runtime.window_deadline.take_if(|(window, _)| Some(*window) != open);
-            // The timer would round even an empty window up to a millisecond.
-            let is_due = self.runtime.window_deadline.is_some_and(|(_, at)| at <= Instant::now());
-            let wakeup = if self.driver.is_idle() && !is_due { self.wait().await } else { Wakeup::Due };
+            self.flush_output().await;
+
+            let wakeup = self.next_wakeup().await;
             self.drain(wakeup)?;
             self.end_window().await?;
+
             let drained = Instant::now();
             self.review_relays(drained);
             if drained >= swept + SWEEP_EVERY {
                 swept = drained;
-                self.runtime.notices.log_summary(false);
-                lag_log.update(self.runtime.reader.index().lag());
-                if let Some(age) = self.runtime.disk.busy_for() {
-                    self.driver.push(Event::StoreBusy { age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX) });
-                }
-                for event in self.runtime.clients.sweep() {
-                    self.driver.push(event);
-                }
+                self.sweep(&mut lag_log);
             }
             self.submit_for_queries();
-            let started = self.runtime.started;
-            self.runtime.node.set_verbose(self.runtime.notices.wants_details());
-            self.driver.step(&mut self.runtime.node, || now(started));
-            self.runtime.cpu_budget.set_height(self.runtime.node.state().tip().height);
-            self.runtime.fencing.update(&self.runtime.node, &self.runtime.paths)?;
-            let knows_leader = self.runtime.node.serves_under_leader();
-            if knows_leader != *self.runtime.knows_leader.borrow() {
-                self.runtime.knows_leader.send_replace(knows_leader);
-            }
-            if self.members_version != self.runtime.node.members_version() {
-                self.members_version = self.runtime.node.members_version();
-                self.runtime.paths.set_members(roster(self.runtime.node.members()));
-            }
+
+            self.step_node();
+            self.publish_node_state()?;
             // Fed only here, so that the supervisor kills a loop that hangs anywhere above. A hung disk does not block
             // the loop; it has its own timeout ([`disk::STALL`]) and exit code.
             self.runtime.watchdog.feed();
         }
+    }
+
+    /// Gets the output of the last step under way: first to the sockets, then to the store thread, then to the log.
+    async fn flush_output(&mut self) {
+        if self.known_version != self.runtime.node.known_members_version() {
+            self.known_version = self.runtime.node.known_members_version();
+            self.runtime.paths.set_known(self.runtime.node.known_members().map(|id| id.0).collect());
+        }
+        self.runtime.paths.send_copies(Instant::now());
+        run_woken_tasks().await;
+        // Applied state alone is not worth a wakeup. It goes with the next block, tick or query of the index.
+        if self.runtime.disk.has_staged_group() {
+            self.runtime.disk.submit();
+        }
+        self.submit_for_queries();
+        self.log_notices().await;
+        self.runtime.supervisor.update(&self.runtime.node);
+    }
+
+    /// Waits for an event, unless the node has work left or its group-commit window has ended.
+    async fn next_wakeup(&mut self) -> Wakeup {
+        if self.driver.has_backlog() {
+            // The loop will not wait, so nothing else lets the socket tasks see what peers have sent.
+            tokio::task::yield_now().await;
+        }
+        // Forget the deadline of a window that the node has closed by itself.
+        let open = self.runtime.node.open_window();
+        self.runtime.window_deadline.take_if(|(window, _)| Some(*window) != open);
+        // The timer would round even an empty window up to a millisecond.
+        let is_due = self.runtime.window_deadline.is_some_and(|(_, at)| at <= Instant::now());
+        if self.driver.is_idle() && !is_due { self.wait().await } else { Wakeup::Due }
+    }
+
+    /// Does the periodic housekeeping: logs summaries, reports a busy disk, and forgets disconnected clients.
+    fn sweep(&mut self, lag_log: &mut LagLog) {
+        self.runtime.notices.log_summary(false);
+        lag_log.update(self.runtime.reader.index().lag());
+        if let Some(age) = self.runtime.disk.busy_for() {
+            self.driver.push(Event::StoreBusy { age_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX) });
+        }
+        for event in self.runtime.clients.sweep() {
+            self.driver.push(event);
+        }
+    }
+
+    /// Gives the node the collected events. The next iteration performs the actions that it returns.
+    fn step_node(&mut self) {
+        let started = self.runtime.started;
+        self.runtime.node.set_verbose(self.runtime.notices.wants_details());
+        self.driver.step(&mut self.runtime.node, || now(started));
+    }
+
+    /// Tells the background work, the fence, the clients and the relays what the step has changed.
+    fn publish_node_state(&mut self) -> Result<(), Failure> {
+        self.runtime.cpu_budget.set_height(self.runtime.node.state().tip().height);
+        self.runtime.fencing.update(&self.runtime.node, &self.runtime.paths)?;
+        let knows_leader = self.runtime.node.serves_under_leader();
+        if knows_leader != *self.runtime.knows_leader.borrow() {
+            self.runtime.knows_leader.send_replace(knows_leader);
+        }
+        if self.members_version != self.runtime.node.members_version() {
+            self.members_version = self.runtime.node.members_version();
+            self.runtime.paths.set_members(roster(self.runtime.node.members()));
+        }
+        Ok(())
     }
 
     fn review_relays(&mut self, at: Instant) {
@@ -213,7 +243,8 @@ impl EventLoop {
     fn drain(&mut self, wakeup: Wakeup) -> Result<(), Failure> {
         self.poll_disk()?;
         let elapsed = self.runtime.started.elapsed();
-        if let skipped @ 1.. = self.ticker.skipped(elapsed) {
+        let skipped = self.ticker.skipped(elapsed);
+        if skipped > 0 {
             self.driver.push(Event::TicksSkipped(skipped));
         }
         for _ in 0..self.ticker.take_due(elapsed) {
@@ -313,8 +344,8 @@ impl EventLoop {
             self.runtime.relays.link_changed(is_lost);
         }
         relays::on_event(&mut self.runtime.paths, &mut self.driver, relay, event, now(self.runtime.started));
-        // This is what a machine sees that was restored with its memory. Its sessions and random numbers may have been
-        // used before.
+        // A virtual machine that was restored from a memory snapshot notices only that its links are lost. Its sessions
+        // and random numbers may have been used before.
         if is_lost {
             self.driver.link_lost(random::seed()?, self.runtime.paths.is_linked(), now(self.runtime.started));
             self.runtime.fencing.link_lost(&self.runtime.paths)?;

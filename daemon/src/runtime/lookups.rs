@@ -70,7 +70,10 @@ impl Lookups {
     /// The index has stopped.
     pub fn flushed(&mut self) -> Result<Option<Event>, StoreError> {
         let archived = self.index.archived().map_err(of_index)?;
-        let is_new = std::mem::replace(&mut self.archived, archived) != archived;
-        Ok(archived.filter(|_| is_new).map(|height| Event::Archived { height }))
+        if archived == self.archived {
+            return Ok(None);
+        }
+        self.archived = archived;
+        Ok(archived.map(|height| Event::Archived { height }))
     }
 }

@@ -116,7 +116,9 @@ impl Ports for Runtime {
     }
 
     fn trace(&mut self, to: NodeId, content: &[u8], sealed: Option<&[u8]>) {
-        if let Some(sealed) = sealed.filter(|_| tracing::enabled!(tracing::Level::TRACE)) {
+        if let Some(sealed) = sealed
+            && tracing::enabled!(tracing::Level::TRACE)
+        {
             let end = sealed.len().saturating_sub(FRAME_ID_BYTES);
             tracing::trace!(
                 frame = hex::encode(&sealed[end..]),

@@ -106,7 +106,11 @@ impl Story {
             (Role::Candidate, None) => "no leader: this node asks for votes".to_owned(),
             (_, None) => return None,
         };
-        (std::mem::replace(&mut self.leadership, line.clone()) != line).then_some(line)
+        if line == self.leadership {
+            return None;
+        }
+        self.leadership.clone_from(&line);
+        Some(line)
     }
 }
 

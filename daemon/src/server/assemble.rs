@@ -20,7 +20,7 @@ use raftbank_wire::admission::{Hello, Secret};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::link::LinkConfig;
 use raftbank_wire::paths::Paths;
-use raftbank_wire::server::{self as socket, BindError, ServerConfig};
+use raftbank_wire::server::{self as socket, BindError, Bound, ServerConfig};
 use raftbank_wire::user_names::UserNames;
 use tokio::sync::{Semaphore, mpsc, watch};
 
@@ -73,10 +73,7 @@ pub async fn run_node(
     to_loop: mpsc::Sender<WorkerEvent>,
     worker_events: mpsc::Receiver<WorkerEvent>,
 ) -> Result<NodeExit, Failure> {
-    let bound = socket::bind(&config.node.socket).await.map_err(|error| match error {
-        BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
-        error => Failure::Usage(format!("node.socket: {error}")),
-    })?;
+    let bound = bind_socket(&config).await?;
     let NodeParts { store, reader, genesis, opened, signers, joined, relays, secret, started, logging } = parts;
     let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
     let Opened { meta, durable, applied, state, peers, .. } = opened;
@@ -85,35 +82,16 @@ pub async fn run_node(
         Node::open(node_config(&config, &meta, signers, joined)?, durable, applied, state, peers, now);
     let driver = Driver::new(&node, opening, random::seed()?, now);
 
-    let hello = Hello {
-        cluster_id: node.cluster().0,
-        number: meta.number,
-        node: config.node.id.to_string(),
-        incarnation: meta.incarnation,
-        software: SOFTWARE.to_owned(),
-        roster: roster(node.members()),
-        faults: Faults::default(),
-    };
     let link =
         LinkConfig { cache_dir: Some(config.node.data_dir.clone()), ..LinkConfig::new("", secret.clone(), Vec::new()) };
-    let (paths, link_events) = Paths::spawn(Vec::new(), hello);
+    let (paths, link_events) = Paths::spawn(Vec::new(), hello(&config, &meta, &node));
     let fencing = Fencing::open(&config.node.data_dir, &mut node, &paths)?;
     let relays = Relays::open(NodeId(meta.number), relays, link, &config.node.data_dir);
 
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
-    let user_names = Some(UserNames::new(rights::name_of));
-    let cluster = Some(node.cluster().0);
     let knows_leader = watch::Sender::new(node.serves_under_leader());
-    let server_config = ServerConfig {
-        patience: config.timers.patience(),
-        user_names,
-        cluster,
-        knows_leader: Some(knows_leader.subscribe()),
-        ..ServerConfig::new(SOFTWARE)
-    };
-    let server = socket::spawn(bound, server_config, requests);
-    let join = JoinSettings { secret, genesis };
-    let rights = Rights::new(config.node.gateways);
+    let server = socket::spawn(bound, server_config(&config, &node, knows_leader.subscribe()), requests);
+
     let lookups =
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
@@ -122,7 +100,9 @@ pub async fn run_node(
     verification::start_if_due(reader.clone(), scrubber.clone(), cpu_budget.clone(), to_loop.clone())
         .map_err(Failure::io("starting the verification thread"))?;
     let workers = Workers::new(reader.clone(), scrubber.clone(), cpu_budget.clone(), node.state(), to_loop.clone());
-    let clients = Clients::new(workers, join, rights, server.old_clients());
+    let rights = Rights::new(config.node.gateways);
+    let clients = Clients::new(workers, JoinSettings { secret, genesis }, rights, server.old_clients());
+
     let runtime = Runtime {
         node,
         lookups,
@@ -152,13 +132,49 @@ pub async fn run_node(
     };
     let (result, disk) = event_loop::run(runtime, driver).await;
     server.shutdown(SHUTDOWN_GRACE).await;
-    match &result {
-        // Everything acknowledged is already durable. This writes the rest, to shorten the next start.
-        Ok(NodeExit { exit_code: 0, .. }) => disk.close().map_err(of_store)?,
-        // After corruption or a disk failure, write nothing more.
-        _ => std::mem::forget(disk),
-    }
+    close_disk(disk, &result)?;
     result
+}
+
+async fn bind_socket(config: &Config) -> Result<Bound, Failure> {
+    socket::bind(&config.node.socket).await.map_err(|error| match error {
+        BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
+        error => Failure::Usage(format!("node.socket: {error}")),
+    })
+}
+
+/// Closes the store, but only if the node has stopped cleanly.
+fn close_disk(disk: Disk, result: &Result<NodeExit, Failure>) -> Result<(), Failure> {
+    if let Ok(NodeExit { exit_code: 0, .. }) = result {
+        // Everything acknowledged is already durable. This writes the rest, to shorten the next start.
+        return disk.close().map_err(of_store);
+    }
+    // After corruption or a disk failure, write nothing more.
+    std::mem::forget(disk);
+    Ok(())
+}
+
+/// How the node introduces itself to the relays.
+fn hello(config: &Config, meta: &Meta, node: &Node) -> Hello {
+    Hello {
+        cluster_id: node.cluster().0,
+        number: meta.number,
+        node: config.node.id.to_string(),
+        incarnation: meta.incarnation,
+        software: SOFTWARE.to_owned(),
+        roster: roster(node.members()),
+        faults: Faults::default(),
+    }
+}
+
+fn server_config(config: &Config, node: &Node, knows_leader: watch::Receiver<bool>) -> ServerConfig {
+    ServerConfig {
+        patience: config.timers.patience(),
+        user_names: Some(UserNames::new(rights::name_of)),
+        cluster: Some(node.cluster().0),
+        knows_leader: Some(knows_leader),
+        ..ServerConfig::new(SOFTWARE)
+    }
 }
 
 fn node_config(

@@ -15,7 +15,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// sled opens its files in one call, without progress. A disk that reads slower than this counts as hung.
 const SLED_BYTES_PER_SECOND: u64 = 4 << 20;
 
-/// Likewise for computing the state root.
+/// Computing the state root reports no progress either, and counts as hung if it is slower than this.
 const LEAVES_PER_SECOND: u64 = 50_000;
 
 /// Throttles the progress reports.

@@ -88,7 +88,7 @@ impl Clients {
         let state = node.state();
         let workers = &self.workers;
         let head = state.tip().height;
-        let refusal = request.route.is_lookup().then(|| node.refusal()).flatten();
+        let refusal = if request.route.is_lookup() { node.refusal() } else { None };
         if let Some(error) = refusal.or_else(|| ApiError::unless_reached(head, request.height_min).err()) {
             responder.finish(&error.into());
             return None;

@@ -26,7 +26,8 @@ impl Rights {
     /// The reason for the denial.
     pub fn check(&self, request: &mut NodeRequest, user: Option<&str>, by_owner: bool) -> Result<(), String> {
         let is_gateway = user.is_some_and(|user| self.gateways.iter().any(|gateway| gateway == user));
-        match required_privilege(request).filter(|_| !by_owner) {
+        match required_privilege(request) {
+            Some(_) if by_owner => {}
             Some((Privilege::Gateway, _)) if is_gateway => {}
             Some((Privilege::Gateway, what)) => {
                 return Err(format!("only root, the user this node runs as, or a gateway may {what}"));

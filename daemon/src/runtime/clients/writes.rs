@@ -36,7 +36,11 @@ impl Workers {
             reply.cause = node.refusal_cause((height, reply.written.index)).unwrap_or_default();
         }
         // The web UI, that of 0.7.0 too, takes any warning about a period to mean that the request changes nothing.
-        reply.warnings.extend(node.future_date_warning().filter(|_| !changes_period(&reply.entry)));
+        if let Some(warning) = node.future_date_warning()
+            && !changes_period(&reply.entry)
+        {
+            reply.warnings.push(warning);
+        }
         if completion::from_memory(&mut reply, state, || node.today()) {
             responder.finish(&NodeReply::Executed(reply));
             return;
@@ -71,8 +75,9 @@ pub(super) fn explain_batch(results: Vec<WriteResult>, node: &Node) -> NodeReply
     let refused = results.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed);
     let causes = refused.map(|written| {
         let cause = node.refusal_cause((written.height, written.index));
-        // Of the last block it remembers all, and some refusals concern no account.
-        cause.or_else(|| (written.height == node.state().tip().height).then(Default::default))
+        // The node remembers every cause of the last block, so a refusal there that has none concerns no account.
+        let is_in_last_block = written.height == node.state().tip().height;
+        if is_in_last_block { Some(cause.unwrap_or_default()) } else { cause }
     });
     NodeReply::ExecutedMany { causes: causes.collect(), results }
 }

@@ -61,9 +61,14 @@ struct Shared {
 }
 
 impl Shared {
-    /// Records that a store call begins, or that none is in progress.
-    fn busy(&self, begins: bool) {
-        *self.busy_since.lock().unwrap_or_else(PoisonError::into_inner) = begins.then(Instant::now);
+    /// Records that a store call begins.
+    fn set_busy(&self) {
+        *self.busy_since.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Records that no store call is in progress.
+    fn set_idle(&self) {
+        *self.busy_since.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 }
 
@@ -134,7 +139,12 @@ impl Disk {
         let has_ended = self.thread.is_finished();
         let failed = self.shared.failed.lock().unwrap_or_else(PoisonError::into_inner).take();
         let is_stalled = self.busy_for().is_some_and(|age| age > stall);
-        failed.or_else(|| has_ended.then(panicked)).or_else(|| is_stalled.then(|| stalled(stall)))
+        match failed {
+            Some(error) => Some(error),
+            None if has_ended => Some(panicked()),
+            None if is_stalled => Some(stalled(stall)),
+            None => None,
+        }
     }
 
     /// Returns the age of the write or sync in progress.
@@ -182,66 +192,80 @@ fn work<S: Store>(mut store: S, queue: &Receiver<Job>, shared: &Shared) -> Resul
     Ok(())
 }
 
-/// Runs until `Close` or the first error.
+/// Runs until `Close` or the first error. Each round writes all queued batches, and then syncs once.
 fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Result<(), StoreError> {
-    let mut watermark_synced_at = Instant::now();
-    // Set by a write, and cleared by a sync of the watermark, so that an idle node does no I/O.
-    let mut is_watermark_stale = false;
+    let mut watermark = WatermarkTimer { synced_at: Instant::now(), is_stale: false };
     loop {
-        let first = if is_watermark_stale {
-            match queue.recv_timeout(WATERMARK_INTERVAL.saturating_sub(watermark_synced_at.elapsed())) {
-                Ok(job) => Some(job),
-                Err(RecvTimeoutError::Timeout) => None,
-                Err(RecvTimeoutError::Disconnected) => return Ok(()),
-            }
-        } else {
-            match queue.recv() {
-                Ok(job) => Some(job),
-                Err(_) => return Ok(()),
-            }
+        let first = match wait_for_job(queue, &watermark) {
+            Ok(job) => Some(job),
+            Err(RecvTimeoutError::Timeout) => None,
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
         };
-        let mut closing = false;
-        let mut newest = None;
+        let mut is_closing = false;
+        let mut newest_group = None;
         for job in first.into_iter().chain(queue.try_iter().take(JOBS_PER_SYNC_MAX)) {
-            match job {
-                Job::Persist(batches) => {
-                    for Queued { group, batch, bytes } in batches {
-                        shared.busy(true);
-                        store.write(&batch)?;
-                        newest = group.or(newest);
-                        is_watermark_stale = true;
-                        shared.backlog_bytes.fetch_sub(bytes, Ordering::AcqRel);
-                    }
-                }
-                Job::Close => {
-                    closing = true;
-                    break;
-                }
+            let Job::Persist(batches) = job else {
+                is_closing = true;
+                break;
+            };
+            for Queued { group, batch, bytes } in batches {
+                shared.set_busy();
+                store.write(&batch)?;
+                newest_group = group.or(newest_group);
+                watermark.is_stale = true;
+                shared.backlog_bytes.fetch_sub(bytes, Ordering::AcqRel);
             }
         }
-        if let Some(group) = newest {
-            let started = Instant::now();
-            shared.busy(true);
-            store.sync()?;
-            let took = started.elapsed();
-            shared.sync_times.lock().unwrap_or_else(PoisonError::into_inner).add(took);
-            if took > SLOW_SYNC {
-                tracing::warn!("slow disk: one sync took {} ms", took.as_millis());
-            }
-            shared.durable.store(group, Ordering::Release);
-            shared.wake.notify_one();
+        if let Some(group) = newest_group {
+            make_durable(store, shared, group)?;
         }
-        if !closing && is_watermark_stale && watermark_synced_at.elapsed() >= WATERMARK_INTERVAL {
-            shared.busy(true);
+        if !is_closing && watermark.is_due() {
+            shared.set_busy();
             store.sync_watermark()?;
-            watermark_synced_at = Instant::now();
-            is_watermark_stale = false;
+            watermark = WatermarkTimer { synced_at: Instant::now(), is_stale: false };
         }
-        shared.busy(false);
-        if closing {
+        shared.set_idle();
+        if is_closing {
             return Ok(());
         }
     }
+}
+
+/// Decides when the store's watermark is synced.
+struct WatermarkTimer {
+    synced_at: Instant,
+    /// Whether anything was written since. If not, no sync is due, so that an idle node does no I/O.
+    is_stale: bool,
+}
+
+impl WatermarkTimer {
+    fn is_due(&self) -> bool {
+        self.is_stale && self.synced_at.elapsed() >= WATERMARK_INTERVAL
+    }
+}
+
+/// Waits for the next job. Times out when the watermark is due.
+fn wait_for_job(queue: &Receiver<Job>, watermark: &WatermarkTimer) -> Result<Job, RecvTimeoutError> {
+    if watermark.is_stale {
+        queue.recv_timeout(WATERMARK_INTERVAL.saturating_sub(watermark.synced_at.elapsed()))
+    } else {
+        queue.recv().map_err(|_| RecvTimeoutError::Disconnected)
+    }
+}
+
+/// Syncs all writes, and only then tells the event loop that the groups up to `group` are durable.
+fn make_durable<S: Store>(store: &mut S, shared: &Shared, group: u64) -> Result<(), StoreError> {
+    let started = Instant::now();
+    shared.set_busy();
+    store.sync()?;
+    let took = started.elapsed();
+    shared.sync_times.lock().unwrap_or_else(PoisonError::into_inner).add(took);
+    if took > SLOW_SYNC {
+        tracing::warn!("slow disk: one sync took {} ms", took.as_millis());
+    }
+    shared.durable.store(group, Ordering::Release);
+    shared.wake.notify_one();
+    Ok(())
 }
 
 /// Estimates the size of a batch.
