@@ -7,9 +7,12 @@ use raftbank_api::catch_up::time_left;
 /// As in `1,200 of 5,000 blocks, about 4 min left`.
 pub(crate) fn progress(done: u64, total: Option<u64>, unit: &str, elapsed: Duration) -> String {
     let Some(total) = total.filter(|total| *total >= done) else { return format!("{} {unit}", grouped(done)) };
-    let left_ms = (elapsed.as_millis() * u128::from(total - done)).checked_div(done.into()).filter(|_| done < total);
-    let left = left_ms.map(|ms| format!(", {}", time_left(ms.try_into().unwrap_or(u64::MAX))));
-    format!("{} of {} {unit}{}", grouped(done), grouped(total), left.unwrap_or_default())
+    let counts = format!("{} of {} {unit}", grouped(done), grouped(total));
+    if done == 0 || done == total {
+        return counts;
+    }
+    let left_ms = elapsed.as_millis() * u128::from(total - done) / u128::from(done);
+    format!("{counts}, {}", time_left(left_ms.try_into().unwrap_or(u64::MAX)))
 }
 
 /// Formats a number with thousands separators, as in `1,204`.

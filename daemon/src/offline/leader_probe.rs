@@ -23,7 +23,7 @@ use raftbank_service::{Failure, output};
 use raftbank_store::Meta;
 use raftbank_wire::admission::{Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
-use raftbank_wire::link::{Introduction, LinkConfig, LinkEvent, spawn_link};
+use raftbank_wire::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
@@ -123,9 +123,10 @@ pub fn listen_as(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Has
     executor::block_on(listen(links, hello, channels, &config.timers))
 }
 
-async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, timers: &Timers) -> Heard {
+/// Listens until it has proof of a leader, or until every member has had time to send a settled beacon.
+async fn listen(configs: Vec<LinkConfig>, hello: Hello, channels: Channels, timers: &Timers) -> Heard {
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
-    let addresses: Vec<_> = configs.iter().map(|config| config.address.clone()).collect();
+    let addresses = configs.iter().map(|config| config.address.clone()).collect();
     let mut links = Vec::new();
     for (index, config) in configs.into_iter().enumerate() {
         links.push(spawn_link(config, Introduction::new(hello.clone()), index, sender.clone()));
@@ -136,52 +137,86 @@ async fn listen(configs: Vec<LinkConfig>, hello: Hello, mut channels: Channels, 
     let wait_ms = WAIT_MS_MAX.min(settled_ms + 12 * timers.heartbeat_ms);
     let started = Instant::now();
     let deadline = started + Duration::from_millis(wait_ms);
-    let mut roster = Roster::default();
-    let mut beacons = BTreeMap::new();
-    let mut has_relay = false;
-    let mut refusals: Vec<RelayConnection> = Vec::new();
+    let mut probe =
+        Probe { links, addresses, channels, roster: Roster::default(), started, settled_ms, heard: Heard::default() };
     while Instant::now() < deadline {
-        let Ok(Some((index, event))) = timeout_at(deadline, events.recv()).await else { break };
-        let (from, frame) = match event {
-            LinkEvent::Frame { from, payload } => (from, payload),
-            LinkEvent::Refused(reason) => match Incumbent::announced(&reason) {
-                Some(original) => {
-                    let address = raftbank_api::printable(&original.address, NAME_BYTES_MAX);
-                    return Heard { sighting: Some(Sighting::Original { address }), beacons, has_relay, refusals };
-                }
-                None => {
-                    let address = addresses[index].clone();
-                    refusals.retain(|earlier| earlier.address != address);
-                    refusals.push(RelayConnection { address, connected: false, refused: Some(reason) });
-                    continue;
-                }
-            },
-            LinkEvent::Connected => {
-                has_relay = true;
-                continue;
-            }
-            _ => continue,
-        };
-        let now_ms = millis(started.elapsed());
-        // The stopped member's own list may lack a leader that has joined since.
-        if let Some(newer) = links[index].members().filter(|listed| listed.version > roster.version) {
-            roster = newer;
-            channels.set_peers(roster.members.iter().map(|member| (member.number, member.key)), now_ms);
-        }
-        let Ok(arrival) = channels.open(from, &frame, now_ms) else { continue };
-        if let Some(reply) = arrival.reply {
-            links[index].send(from, reply);
-        }
-        let Some((standing, log_end)) = arrival.payload.and_then(announcement_in) else { continue };
-        let Some(sender) = roster.members.iter().find(|member| member.number == from) else { continue };
-        let name = raftbank_api::printable(&sender.name, NAME_BYTES_MAX);
-        beacons.insert(from, Beacon { name, standing, log_end, is_settled: now_ms >= settled_ms });
-        if let Some(leader) = leader(&roster, &beacons) {
-            return Heard { sighting: Some(leader), beacons, has_relay, refusals };
+        let Ok(Some((relay, event))) = timeout_at(deadline, events.recv()).await else { break };
+        if let Some(sighting) = probe.on_event(relay, event) {
+            return Heard { sighting: Some(sighting), ..probe.heard };
         }
     }
-    let sighting = follower(&roster, &beacons).or(is_delisted(&refusals).then_some(Sighting::Removed));
-    Heard { sighting, beacons, has_relay, refusals }
+    Heard { sighting: probe.indirect_sighting(), ..probe.heard }
+}
+
+/// The state of a probe that is listening.
+struct Probe {
+    /// One link for each relay.
+    links: Vec<LinkSender>,
+    /// The addresses of those relays.
+    addresses: Vec<String>,
+    channels: Channels,
+    /// The newest member list that a relay has sent.
+    roster: Roster,
+    started: Instant,
+    /// Beacons that arrive this long after the start are settled.
+    settled_ms: u64,
+    heard: Heard,
+}
+
+impl Probe {
+    /// Records an event of the link with this index. Returns a sighting if there is no need to listen any longer.
+    fn on_event(&mut self, relay: usize, event: LinkEvent) -> Option<Sighting> {
+        match event {
+            LinkEvent::Frame { from, payload } => self.on_frame(relay, from, &payload),
+            LinkEvent::Refused(reason) => self.on_refusal(relay, reason),
+            LinkEvent::Connected => {
+                self.heard.has_relay = true;
+                None
+            }
+            _ => None,
+        }
+    }
+
+    /// Answers a handshake or records a beacon. Returns the leader if that beacon proves it.
+    fn on_frame(&mut self, relay: usize, from: MemberNumber, frame: &[u8]) -> Option<Sighting> {
+        let link = &self.links[relay];
+        let now_ms = millis(self.started.elapsed());
+        // The stopped member's own list may lack a leader that has joined since.
+        if let Some(listed) = link.members()
+            && listed.version > self.roster.version
+        {
+            self.roster = listed;
+            self.channels.set_peers(self.roster.members.iter().map(|member| (member.number, member.key)), now_ms);
+        }
+        let arrival = self.channels.open(from, frame, now_ms).ok()?;
+        if let Some(reply) = arrival.reply {
+            link.send(from, reply);
+        }
+        let (standing, log_end) = announcement_in(arrival.payload?)?;
+        let sender = self.roster.members.iter().find(|member| member.number == from)?;
+        let name = raftbank_api::printable(&sender.name, NAME_BYTES_MAX);
+        self.heard.beacons.insert(from, Beacon { name, standing, log_end, is_settled: now_ms >= self.settled_ms });
+        leader(&self.roster, &self.heard.beacons)
+    }
+
+    /// Records a relay's latest refusal, unless it names the original of the stopped member.
+    fn on_refusal(&mut self, relay: usize, reason: String) -> Option<Sighting> {
+        if let Some(original) = Incumbent::announced(&reason) {
+            return Some(Sighting::Original { address: raftbank_api::printable(&original.address, NAME_BYTES_MAX) });
+        }
+        let address = self.addresses[relay].clone();
+        self.heard.refusals.retain(|earlier| earlier.address != address);
+        self.heard.refusals.push(RelayConnection { address, connected: false, refused: Some(reason) });
+        None
+    }
+
+    /// Returns the evidence that remains when the time is up and no leader has been heard.
+    fn indirect_sighting(&self) -> Option<Sighting> {
+        if let Some(follower) = follower(&self.roster, &self.heard.beacons) {
+            return Some(follower);
+        }
+        is_delisted(&self.heard.refusals).then_some(Sighting::Removed)
+    }
 }
 
 /// Returns what the sender says about itself, if a decrypted frame contains a beacon.

@@ -19,9 +19,10 @@ pub fn run(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resul
     let member = StoppedMember::read(config, genesis.cluster_id).map_err(of_store)?;
     let own = member.meta.number;
     let others: Vec<_> = member.members.iter().filter(|(number, _)| *number != own).collect();
-    let heard = match others.is_empty() {
-        true => Heard::default(),
-        false => leader_probe::listen_as(config, keys, &member.meta, member.identity)?,
+    let heard = if others.is_empty() {
+        Heard::default()
+    } else {
+        leader_probe::listen_as(config, keys, &member.meta, member.identity)?
     };
     let mut peers = Vec::new();
     for (number, other) in &others {

@@ -89,10 +89,19 @@ pub fn chain_with_recovery<R: Reader>(
     if let Some(verifier) = verifier {
         report.log_root = verifier.state().log().root();
     }
-    Ok(ended.then_some(report))
+    Ok((ended == WalkEnd::Finished).then_some(report))
 }
 
-/// Walks the chain and fills in the report. Returns false if `progress` cancelled it.
+/// How a walk over the chain has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WalkEnd {
+    /// The report is complete, with or without a problem.
+    Finished,
+    /// `progress` has returned false.
+    Cancelled,
+}
+
+/// Walks the chain and fills in the report.
 fn walk<R: Reader>(
     reader: &R,
     against: Option<&ExpectedCheckpoint>,
@@ -101,7 +110,7 @@ fn walk<R: Reader>(
     recover: Recover<'_>,
     verifier: &mut Option<Verifier>,
     report: &mut VerifyReport,
-) -> Result<bool, StoreError> {
+) -> Result<WalkEnd, StoreError> {
     let (applied, total) = reader.applied();
     let mut ended = None;
     let next = Cell::new(0);
@@ -113,9 +122,9 @@ fn walk<R: Reader>(
             return true;
         }
         match check_block(reader, against, verifier, (record.index, record.term, &entry), report) {
-            Ok(()) if report.problem.is_some() => ended = Some(Ok(true)),
+            Ok(()) if report.problem.is_some() => ended = Some(Ok(WalkEnd::Finished)),
             Ok(()) if report.blocks.is_multiple_of(PROGRESS_EVERY) && !progress(report.blocks, total) => {
-                ended = Some(Ok(false))
+                ended = Some(Ok(WalkEnd::Cancelled))
             }
             Ok(()) => {}
             Err(error) => ended = Some(Err(error)),
@@ -131,7 +140,7 @@ fn walk<R: Reader>(
     }
     // Evicted ids were not looked up one by one. This finds any that occurs twice, and checks the rest of the index.
     if !audit(reader, &mut || progress(report.blocks, total), on_step)? || !progress(report.blocks, total) {
-        return Ok(false);
+        return Ok(WalkEnd::Cancelled);
     }
     report.contradicted = verifier.is_some() && against.is_some_and(|against| against.size > report.blocks);
     report.problem = match (&verifier, against) {
@@ -145,7 +154,7 @@ fn walk<R: Reader>(
         }
         (Some(verifier), _) => verifier.check_sums().err().map(|violation| violation.to_string()),
     };
-    Ok(true)
+    Ok(WalkEnd::Finished)
 }
 
 /// Audits the index. Returns false if `progress` cancelled it.

@@ -53,21 +53,29 @@ pub fn load(path: &Path) -> Result<Vec<SignerKey>, Failure> {
     Ok(keys)
 }
 
+/// Reads the key that was generated last.
+///
+/// # Errors
+/// As [`load`].
+pub fn load_newest(path: &Path) -> Result<SignerKey, Failure> {
+    Ok(load(path)?.swap_remove(0))
+}
+
 /// Generates a new key. The file keeps its previous keys and its owner, so root can do this for the service user.
 ///
 /// # Errors
 /// The file is corrupt or cannot be written.
-pub fn renew(path: &Path) -> Result<SignerKey, Failure> {
-    renew_keeping(path, || Ok(None))
+pub fn generate(path: &Path) -> Result<SignerKey, Failure> {
+    generate_keeping(path, || Ok(None))
 }
 
-/// `--new-key`: as [`renew`], but a full file never loses the key that the cluster knows this node by.
+/// `--new-key`: as [`generate`], but a full file never loses the key that the cluster knows this node by.
 ///
 /// # Errors
-/// As [`renew`]; or the file is full, and the node is not running to say which key that is.
+/// As [`generate`]; or the file is full, and the node is not running to say which key that is.
 pub fn rotate(config: &Config) -> Result<SignerKey, Failure> {
     let node = &config.node;
-    renew_keeping(&node.key, || {
+    generate_keeping(&node.key, || {
         if !fs::read_dir(&node.data_dir).is_ok_and(|mut entries| entries.next().is_some()) {
             return Ok(None);
         }
@@ -93,7 +101,7 @@ fn status(socket: &Path) -> Option<StatusReply> {
 }
 
 /// `in_use` is called only if a key has to be dropped.
-fn renew_keeping(
+fn generate_keeping(
     path: &Path,
     in_use: impl FnOnce() -> Result<Option<MemberKey>, Failure>,
 ) -> Result<SignerKey, Failure> {

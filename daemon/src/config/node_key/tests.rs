@@ -2,7 +2,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 
-use super::{line, load, public, renew, restrict_mode};
+use super::{generate, line, load, public, restrict_mode};
 use raftbank_ledger::NodeName;
 
 fn mode(path: &Path) -> u32 {
@@ -16,7 +16,7 @@ fn new_key_is_private_and_keeps_previous_keys() {
     let failure = load(&path).expect_err("there is none");
     assert_eq!(failure.exit_code(), 2, "{failure}");
     assert!(failure.to_string().contains("--new-key"), "{failure}");
-    let keys: Vec<_> = (0..10).map(|_| public(&renew(&path).expect("created"))).collect();
+    let keys: Vec<_> = (0..10).map(|_| public(&generate(&path).expect("created"))).collect();
     assert_eq!(mode(&path), 0o600);
     let known: Vec<_> = load(&path).expect("read").iter().map(public).collect();
     assert_eq!(known, keys[2..].iter().rev().copied().collect::<Vec<_>>());
@@ -27,10 +27,10 @@ fn new_key_is_private_and_keeps_previous_keys() {
 fn new_key_keeps_the_file_owner() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
-    renew(&path).expect("created");
+    generate(&path).expect("created");
     // Only root can change the owner, and then renew the key.
     let owner = if chown(&path, Some(4_242), None).is_ok() { 4_242 } else { fs::metadata(&path).expect("there").uid() };
-    renew(&path).expect("created");
+    generate(&path).expect("created");
     assert_eq!((fs::metadata(&path).expect("there").uid(), mode(&path)), (owner, 0o600));
 }
 
@@ -38,7 +38,7 @@ fn new_key_keeps_the_file_owner() {
 fn wide_file_mode_is_restricted() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
-    renew(&path).expect("created");
+    generate(&path).expect("created");
     for wide in [0o640, 0o604, 0o777, 0o660] {
         fs::set_permissions(&path, Permissions::from_mode(wide)).expect("widened");
         let warning = restrict_mode(&path).expect("it was too wide");
@@ -53,7 +53,7 @@ fn wide_file_mode_is_restricted() {
 fn corrupt_key_file_is_detected_without_leaking_the_secret() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
-    renew(&path).expect("created");
+    generate(&path).expect("created");
     let good = fs::read(&path).expect("read");
     // The format is PRIVATE+KEY+name+hash+base64, and base64 may contain `+`.
     let secret = String::from_utf8_lossy(&good).trim().splitn(5, '+').last().expect("base64").to_owned();
@@ -80,7 +80,7 @@ fn corrupt_key_file_is_detected_without_leaking_the_secret() {
 #[test]
 fn genesis_line_is_valid_toml() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let key = renew(&dir.path().join("node.key")).expect("created");
+    let key = generate(&dir.path().join("node.key")).expect("created");
     for name in ["n1", "a.b-c_d"] {
         let line = line(&NodeName::parse(name).expect("a name"), &key);
         let table: toml::Table = toml::from_str(&line).expect("valid");
@@ -93,9 +93,9 @@ fn new_key_follows_a_link() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("elsewhere.key");
     let link = dir.path().join("node.key");
-    renew(&file).expect("created");
+    generate(&file).expect("created");
     std::os::unix::fs::symlink(&file, &link).expect("linked");
-    renew(&link).expect("renewed");
+    generate(&link).expect("renewed");
     assert!(link.is_symlink());
     assert_eq!(load(&file).expect("read").len(), 2);
 }

@@ -25,7 +25,10 @@ pub fn run(dir: &Path) -> Result<(), Failure> {
 
 fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> io::Result<()> {
     let mut line = |value: &Value| writeln!(out, "{value}");
-    let mut problems: Vec<String> = salvage.applied.clone().err().into_iter().collect();
+    let mut problems = Vec::new();
+    if let Err(problem) = &salvage.applied {
+        problems.push(problem.clone());
+    }
     let mut height = None;
     for index in 0.. {
         match salvage.record(index) {

@@ -190,8 +190,11 @@ impl<'a> OldRecord<'a> {
     fn decode(index: u64, mut bytes: &'a [u8]) -> Option<Self> {
         let head = take::<13>(&mut bytes)?;
         let digest = Hash(take(&mut bytes)?);
-        let is_intact = Hash::of(&[RECORD_DOMAIN, &index.to_be_bytes(), &head, bytes]) == digest;
-        is_intact.then_some(Self { term: number(&mut &head[..])?, digest, block: (head[8] == 1).then_some(bytes) })
+        if Hash::of(&[RECORD_DOMAIN, &index.to_be_bytes(), &head, bytes]) != digest {
+            return None;
+        }
+        let has_block = head[8] == 1;
+        Some(Self { term: number(&mut &head[..])?, digest, block: has_block.then_some(bytes) })
     }
 }
 

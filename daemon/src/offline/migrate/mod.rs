@@ -72,14 +72,17 @@ pub fn refuse_directory(dir: &Path, config_file: &Path) -> Result<(), Failure> {
         "{} has format 3 and must be migrated; it was not modified. On the member with the most \
          recent log, run `{}`. On the others, move the directory aside and join that member (migration.md)",
         dir.display(),
-        setup::commands(dir, config_file)
+        setup::move_and_migrate_command(dir, config_file)
     )))
 }
 
 /// Fails with the command that migrates `export` if it has format 3. Reads only regular files.
 pub fn refuse_export(export: &Path) -> Result<(), Failure> {
-    let file = export.is_file().then(|| File::open(export).ok()).flatten();
-    match file.and_then(|file| Export::new(BufReader::new(file)).next()) {
+    if !export.is_file() {
+        return Ok(());
+    }
+    let Ok(file) = File::open(export) else { return Ok(()) };
+    match Export::new(BufReader::new(file)).next() {
         Some(Err(ExportError::Line { error: error @ ProofError::Format3, .. })) => {
             Err(Failure::Usage(format!("{}: {error}", export.display())))
         }

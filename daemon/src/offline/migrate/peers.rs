@@ -24,8 +24,12 @@ pub struct Comparison {
 /// Fails if another member is still running, or has a more recent log.
 pub fn compare(source: &Source, survey: &ChainSummary, scratch: &Scratch) -> Result<Comparison, Failure> {
     let Some((meta, end)) = &survey.node else { return Ok(Comparison::default()) };
-    let mut members: BTreeSet<_> = (!meta.is_rejoining).then(|| meta.node.clone()).into_iter().collect();
-    let mut newest = ((end.term, end.index), None);
+    let mut members = BTreeSet::new();
+    if !meta.is_rejoining {
+        members.insert(meta.node.clone());
+    }
+    let mut newest_end = (end.term, end.index);
+    let mut newest_peer = None;
     for path in siblings(source.path(), meta) {
         let peer = match read(&path, scratch) {
             Ok(peer) => peer,
@@ -36,13 +40,18 @@ pub fn compare(source: &Source, survey: &ChainSummary, scratch: &Scratch) -> Res
             Err(failure) => return Err(failure),
         };
         let Some((meta, end)) = &peer.node else { continue };
-        members.extend((!meta.is_rejoining).then(|| meta.node.clone()));
-        if (end.term, end.index) > newest.0 {
-            newest = ((end.term, end.index), Some(peer));
+        if !meta.is_rejoining {
+            members.insert(meta.node.clone());
+        }
+        if (end.term, end.index) > newest_end {
+            newest_end = (end.term, end.index);
+            newest_peer = Some(peer);
         }
     }
     // A log that is ahead only by no-ops has the same chain.
-    if let Some(peer) = newest.1.filter(|peer| peer.head != survey.head) {
+    if let Some(peer) = newest_peer
+        && peer.head != survey.head
+    {
         return Err(Failure::Usage(format!(
             "{} ends at block {}, but {} has a more recent log, which ends at block {}. Migrate that directory \
              instead, or acknowledged payments may be lost",

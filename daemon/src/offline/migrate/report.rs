@@ -138,9 +138,13 @@ impl MigrationReport {
             .chain(keys.iter().map(|(from, to)| format!("key {} -> {}", from.escape_ascii(), to.escape_ascii())));
         let mut lines: Vec<_> = all.take(RENAMES_SHOWN_MAX).collect();
         let more = ids.len() + accounts.len() + keys.len() - lines.len();
-        lines.extend((more > 0).then(|| format!("and {more} more; see the report")));
+        if more > 0 {
+            lines.push(format!("and {more} more; see the report"));
+        }
         let last = genesis_ids.len();
-        lines.extend((last > 0).then(|| format!("id genesis:N -> genesis:N+1, for N from 1 to {last}")));
+        if last > 0 {
+            lines.push(format!("id genesis:N -> genesis:N+1, for N from 1 to {last}"));
+        }
         lines
     }
 }

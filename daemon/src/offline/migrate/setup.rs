@@ -1,4 +1,4 @@
-//! Supplies what a configuration of format 3 lacks: a path for the new data directory, a node key and a relay secret.
+//! Checks the path of the new data directory, and creates what a node of format 3 lacks: a node key and a relay secret.
 
 use std::path::{Path, PathBuf};
 
@@ -19,9 +19,10 @@ pub fn check_target(config: &Config, config_file: &Path, old: &Path) -> Result<(
     let real_old = old.canonicalize().ok();
     let is_old = |path: &Path| real_old.is_some() && path.canonicalize().ok() == real_old;
     if directory::is_format3(dir) {
-        let remedy = match is_old(dir) {
-            true => commands(dir, config_file),
-            false => format!("mv {} {}", quoted(dir), quoted(&aside(dir))),
+        let remedy = if is_old(dir) {
+            move_and_migrate_command(dir, config_file)
+        } else {
+            format!("mv {} {}", quoted(dir), quoted(&aside(dir)))
         };
         return Err(Failure::Usage(format!(
             "node.data_dir = \"{}\" still holds the old data, which the migration never modifies. Move it aside first: \
@@ -38,8 +39,8 @@ pub fn check_target(config: &Config, config_file: &Path, old: &Path) -> Result<(
     Ok(())
 }
 
-/// The shell commands that migrate a configuration's own data directory.
-pub fn commands(dir: &Path, config_file: &Path) -> String {
+/// The shell command that moves a configuration's own data directory aside, and migrates it into the old place.
+pub fn move_and_migrate_command(dir: &Path, config_file: &Path) -> String {
     let aside = quoted(&aside(dir));
     let dir = quoted(dir);
     let config = quoted(config_file);
@@ -48,18 +49,19 @@ pub fn commands(dir: &Path, config_file: &Path) -> String {
 
 /// Returns the node's key. Creates it and the relay secret unless they exist, and lists those files in `created`.
 pub fn credentials(config: &Config, created: &mut Vec<PathBuf>) -> Result<SignerKey, Failure> {
-    let key = &config.node.key;
-    let secret = &config.relay.secret;
-    if !data_dir::exists(key) {
-        node_key::renew(key).map_err(|failure| with_remedy(failure, "key", "node"))?;
-        created.push(key.clone());
+    let key_path = &config.node.key;
+    if !data_dir::exists(key_path) {
+        node_key::generate(key_path).map_err(|failure| with_remedy(failure, "key", "node"))?;
+        created.push(key_path.clone());
     }
-    if !data_dir::exists(secret) {
-        let written = create_private(secret, Secret::new(random::seed()?).to_text().as_bytes());
-        written.map_err(|error| with_remedy(Failure::of_setting("relay.secret", secret, error), "secret", "relay"))?;
-        created.push(secret.clone());
+    let secret_path = &config.relay.secret;
+    if !data_dir::exists(secret_path) {
+        let written = create_private(secret_path, Secret::new(random::seed()?).to_text().as_bytes());
+        let failure = |error| Failure::of_setting("relay.secret", secret_path, error);
+        written.map_err(|error| with_remedy(failure(error), "secret", "relay"))?;
+        created.push(secret_path.clone());
     }
-    Ok(node_key::load(key)?.swap_remove(0))
+    node_key::load_newest(key_path)
 }
 
 /// Removes the credentials that a failed migration has created. Nothing has used them.
@@ -71,7 +73,7 @@ pub fn remove(created: &[PathBuf]) {
     }
 }
 
-/// The default paths are in `/etc/raftbank`, which only the package creates.
+/// Adds the advice to configure another path. The default ones are in `/etc/raftbank`, which only the package creates.
 fn with_remedy(failure: Failure, key: &str, section: &str) -> Failure {
     match failure {
         Failure::Usage(why) => Failure::Usage(format!(
@@ -82,7 +84,9 @@ fn with_remedy(failure: Failure, key: &str, section: &str) -> Failure {
     }
 }
 
+/// The path that an old data directory is moved to.
 fn aside(dir: &Path) -> PathBuf {
+    // Going through the components drops a trailing slash.
     let mut name = dir.components().as_path().as_os_str().to_owned();
     name.push(".format3");
     name.into()
@@ -90,8 +94,6 @@ fn aside(dir: &Path) -> PathBuf {
 
 fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
-    match text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-+@".contains(&byte)) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
-    }
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-+@".contains(&byte));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

@@ -78,13 +78,15 @@ impl Source {
         let is_current =
             File::open(file).is_ok_and(|file| matches!(Export::new(BufReader::new(file)).next(), Some(Ok(_))));
         let path = self.path().display();
-        Failure::Usage(match is_current {
-            true => format!("{path} is an export of the current format and needs no migration: use --import"),
-            false => format!(
-                "{path} is not the unmodified output of `bankctl export` in format 3 (uncompressed UTF-8 with \
-                 LF line ends): {error}"
-            ),
-        })
+        if is_current {
+            return Failure::Usage(format!(
+                "{path} is an export of the current format and needs no migration: use --import"
+            ));
+        }
+        Failure::Usage(format!(
+            "{path} is not the unmodified output of `bankctl export` in format 3 (uncompressed UTF-8 with LF line \
+             ends): {error}"
+        ))
     }
 }
 

@@ -109,7 +109,7 @@ impl ChainChecker {
             return Err(format!("block {height} is missing; block {} is in its place", header.height));
         }
         let require =
-            |holds: bool, otherwise: &str| holds.then_some(()).ok_or_else(|| format!("block {height} {otherwise}"));
+            |holds: bool, otherwise: &str| if holds { Ok(()) } else { Err(format!("block {height} {otherwise}")) };
         require(header.cluster_id == self.cluster_id, "belongs to another cluster")?;
         let previous = self.head.as_ref().map_or(Hash::ZERO, Header::hash);
         require(header.previous == previous, "does not have the hash of the previous block")?;

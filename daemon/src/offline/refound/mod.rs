@@ -225,7 +225,7 @@ impl Survivor {
     /// Closes the old store, so that it is never in memory beside the new one.
     fn of(member: StoppedMember) -> Result<Self, StoreError> {
         let reader = &member.reader;
-        let sealed = reader.archived().filter(|_| reader.sealed_records() > 0);
+        let sealed = if reader.sealed_records() > 0 { reader.archived() } else { None };
         let mut tail = Vec::new();
         for height in sealed.unwrap_or(0) + 1..=member.committed {
             tail.extend(reader.block(height)?);

@@ -13,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::dropped::Dropped;
 use super::plan::Plan;
-use super::replay;
+use super::replay::replay;
 use super::report::Replayed;
 use crate::args::Args;
 use crate::config::Config;
@@ -32,9 +32,11 @@ pub fn drill(args: &Args, dir: &Path) -> Result<Replayed, Failure> {
     let scratch = scratch.map_err(|error| no_room(EXIT_USAGE, &error.kind()))?;
     let config: Config =
         toml::from_str("node = { id = 'drill', data_dir = '' }").expect("the other keys have defaults");
-    let proceed = || match is_stopped.load(Ordering::Relaxed) {
-        true => Err(Failure::Other { exit_code: EXIT_INTERNAL, text: "the dry run was interrupted".to_owned() }),
-        false => Ok(()),
+    let proceed = || {
+        if is_stopped.load(Ordering::Relaxed) {
+            return Err(Failure::Other { exit_code: EXIT_INTERNAL, text: "the dry run was interrupted".to_owned() });
+        }
+        Ok(())
     };
     let replayed = replay(&config, &scratch.path().join("data"), plan, Dropped::default(), proceed);
     let (writer, replayed) = replayed.map_err(|failure| match failure {

@@ -28,7 +28,9 @@ impl<T> Default for Listed<T> {
 
 impl<T> Listed<T> {
     fn push(&mut self, item: impl FnOnce() -> T) {
-        self.first.extend((self.first.len() < LISTED_MAX).then(item));
+        if self.first.len() < LISTED_MAX {
+            self.first.push(item());
+        }
         self.count += 1;
     }
 }

@@ -1,7 +1,7 @@
 //! The output of a restore and of its dry run.
 
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use raftbank_index::donor;
 use raftbank_ledger::{Hash, Tip, Total, Totals};
@@ -89,10 +89,13 @@ impl Replayed {
             row
         };
         let controls = |controls: &Listed<Control>, key: &str| {
-            let row = |it: &Control| json!({ "height": it.height, "id": it.id.as_str(), "command": it.command, key: it.argument });
+            let row = |it: &Control| {
+                let Control { height, id, command, argument } = it;
+                json!({ "height": height, "id": id.as_str(), "command": command, key: argument })
+            };
             controls.first.iter().map(row).collect::<Value>()
         };
-        let file = data_dir.filter(|_| dropped.ids.count > 0).map(|dir| dir.join(FILE_NAME));
+        let file = self.dropped_file(data_dir);
         json!({
             "schema": 1, "dry_run": data_dir.is_none(), "backup": plan.dir.to_string_lossy(), "height": tip.height,
             "head": tip.hash.to_string(), "time_ms": tip.time_ms, "level": level, "requests": requests,
@@ -113,16 +116,32 @@ impl Replayed {
         self.plan.survey.obstacle.iter().chain(&self.plan.survey.damage).map(ToString::to_string)
     }
 
+    /// The file that lists the dropped requests. There is none in a dry run, or if nothing was dropped.
+    fn dropped_file(&self, data_dir: Option<&Path>) -> Option<PathBuf> {
+        if self.dropped.ids.count == 0 {
+            return None;
+        }
+        Some(data_dir?.join(FILE_NAME))
+    }
+
     /// The long list of ids comes first, so that the rest stays on the screen.
     fn details(&self, data_dir: Option<&Path>) -> Vec<String> {
-        let Self { plan, tip, requests, totals, dropped, .. } = self;
-        let survey = &plan.survey;
+        let mut lines = self.dropped_lines(data_dir);
+        lines.extend(tokens::describe(&self.tokens));
+        lines.extend(self.summary_lines());
+        lines.extend(self.cut_lines());
+        lines.extend(self.backup_warnings());
+        lines
+    }
+
+    /// Lists what the backup contains after the last restored block.
+    fn dropped_lines(&self, data_dir: Option<&Path>) -> Vec<String> {
+        let dropped = &self.dropped;
         let mut lines = Vec::new();
         list(&mut lines, "requests", "A retry with one of these ids executes again", &dropped.ids, ToString::to_string);
-        if let Some(dir) = data_dir.filter(|_| dropped.ids.count > 0) {
-            let file = dir.join(FILE_NAME);
-            lines
-                .push(format!("{} has all of them with their outcomes; their receipts still verify\n", file.display()));
+        if let Some(file) = self.dropped_file(data_dir) {
+            let file = file.display();
+            lines.push(format!("{file} has all of them with their outcomes; their receipts still verify\n"));
         }
         let control = |it: &Control| format!("{} {}  (block {}, id {})", it.command, it.argument, it.height, it.id);
         let advice = "Repeat those that still apply, before payments resume";
@@ -131,49 +150,71 @@ impl Replayed {
         let advice = "Their payments, freezes and period closes cannot be listed: check them against your own records";
         let blocks = |(first, last): &(u64, u64)| format!("blocks {first} to {last}");
         list(&mut lines, "ranges that cannot be read", advice, &dropped.unreadable, blocks);
-        lines.extend(tokens::describe(&self.tokens));
+        lines
+    }
 
+    /// Describes the backup and the restored ledger.
+    fn summary_lines(&self) -> Vec<String> {
+        let plan = &self.plan;
         let among = if plan.backups > 1 { format!(", the newest of {}", plan.backups) } else { String::new() };
-        lines.push(format!("backup    {}{among}", plan.dir.display()));
-        for CopyUse { dir, used_height, .. } in self.copy.iter().filter(|copy| copy.used_height > 0) {
+        let mut lines = vec![format!("backup    {}{among}", plan.dir.display())];
+        if let Some(CopyUse { dir, used_height, .. }) = &self.copy
+            && *used_height > 0
+        {
             lines.push(format!("copy      took the blocks up to {used_height} from {dir}"));
         }
-        lines.push(format!("cluster   {}", survey.cluster));
-        lines.push(match plan.is_trusted {
-            true => "signed    by a quorum of the keys file".to_owned(),
-            false => "signed    not authenticated; --keys FILE rules out forgery".to_owned(),
-        });
-        lines.push(format!("requests  {}", grouped(*requests)));
-        lines.extend(totals.rows().iter().map(|Total { asset, accounts, positive, negative }| {
+        lines.push(format!("cluster   {}", plan.survey.cluster));
+        if plan.is_trusted {
+            lines.push("signed    by a quorum of the keys file".to_owned());
+        } else {
+            lines.push("signed    not authenticated; --keys FILE rules out forgery".to_owned());
+        }
+        lines.push(format!("requests  {}", grouped(self.requests)));
+        for Total { asset, accounts, positive, negative } in self.totals.rows() {
             let positive = asset.tell(*positive);
             let negative = asset.tell(*negative);
-            format!("totals    {positive} and {negative}; accounts: {}", grouped(*accounts))
-        }));
-        if let Some(Cut::Time(time_ms)) = plan.cut {
+            lines.push(format!("totals    {positive} and {negative}; accounts: {}", grouped(*accounts)));
+        }
+        lines
+    }
+
+    /// Describes the effect of restoring only up to a height or a time.
+    fn cut_lines(&self) -> Vec<String> {
+        let Some(cut) = self.plan.cut else { return Vec::new() };
+        let mut lines = Vec::new();
+        if let Cut::Time(time_ms) = cut {
             lines.push(format!("the cut is at {}", utc_seconds(time_ms)));
         }
-        if plan.cut.is_some() {
-            let (height, time_ms) = self.last_read;
-            lines.push(format!(
-                "the list of dropped requests ends with the backup, at block {height} of {}. Any later payments are lost \
-                 too, but not listed: if the old cluster still runs, take a final backup first",
-                utc_seconds(time_ms)
-            ));
-        }
-        if plan.cut.is_some() && tip.height == survey.end && survey.obstacle.is_none() {
+        let (height, time_ms) = self.last_read;
+        lines.push(format!(
+            "the list of dropped requests ends with the backup, at block {height} of {}. Any later payments are lost \
+             too, but not listed: if the old cluster still runs, take a final backup first",
+            utc_seconds(time_ms)
+        ));
+        let survey = &self.plan.survey;
+        if self.tip.height == survey.end && survey.obstacle.is_none() {
             lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
         }
-        lines.extend(
-            self.damage()
-                .take(DAMAGE_MAX)
-                .map(|damage| format!("warning: damaged, but not needed up to block {}: {damage}", tip.height)),
-        );
+        lines
+    }
+
+    /// Warns of damage in the backup, and of payments that it may lack.
+    fn backup_warnings(&self) -> Vec<String> {
+        let survey = &self.plan.survey;
+        let mut lines = Vec::new();
+        for damage in self.damage().take(DAMAGE_MAX) {
+            lines.push(format!("warning: damaged, but not needed up to block {}: {damage}", self.tip.height));
+        }
         let more = self.damage().skip(DAMAGE_MAX).count();
-        lines.extend((more > 0).then(|| format!("warning: and {more} more damaged files")));
-        for CopyUse { dir, height, .. } in self.copy.iter().filter(|copy| copy.height > survey.end) {
+        if more > 0 {
+            lines.push(format!("warning: and {more} more damaged files"));
+        }
+        if let Some(CopyUse { dir, height, .. }) = &self.copy
+            && *height > survey.end
+        {
             lines.push(format!(
-                "warning: the backup ends at block {}, but the copy continues to block {height}. Those later payments are \
-                 not restored: look for a newer backup, and keep {dir}, which may be their only record",
+                "warning: the backup ends at block {}, but the copy continues to block {height}. Those later payments \
+                 are not restored: look for a newer backup, and keep {dir}, which may be their only record",
                 survey.end
             ));
         }
@@ -208,38 +249,44 @@ impl Restored {
             utc_seconds(tip.time_ms)
         ));
         lines.push(format!("{node} is the only member of cluster {identity}, at feature level {level}"));
-        lines.extend(is_key_new.then(|| format!("created its private key {}", config.node.key.display())));
-        lines.extend(
-            plan.survey.keys.iter().map(|(keys, _)| format!("earlier receipts verify against {}", keys.display())),
-        );
-        if caller == Caller::Recovery {
-            return lines.join("\n");
+        if *is_key_new {
+            lines.push(format!("created its private key {}", config.node.key.display()));
         }
-        if UnixStream::connect(&config.node.socket).is_ok() {
-            let socket = config.node.socket.display();
-            lines.push(format!("warning: the node at {socket} is still serving another ledger, until it is restarted"));
+        if let Some((keys, _)) = &plan.survey.keys {
+            lines.push(format!("earlier receipts verify against {}", keys.display()));
         }
-        lines.push(
-            "\nif the old cluster is still in production, keep this node away from its relays and clients.".to_owned(),
-        );
-        lines.push("if this node replaces it:".to_owned());
-        if !data_dir::exists(&config.relay.secret) {
-            let secret = config.relay.secret.display();
-            lines.push(format!(
-                "- copy {secret} from a relay; for new relays, `raftbank-relayd --new-secret` prints one"
-            ));
+        if caller != Caller::Recovery {
+            lines.extend(next_steps(config));
         }
-        lines.extend(
-            [
-                "- never start a node of the old cluster again",
-                "- on each of its relays that you keep, delete the file `members` in the data directory and restart it",
-                "- once this node runs, add members with `bankctl cluster add`",
-                "- check that raftbank-backup.timer is enabled; it begins a new backup beside the old one",
-            ]
-            .map(str::to_owned),
-        );
         lines.join("\n")
     }
+}
+
+/// Tells an operator what is left to do after a restore.
+fn next_steps(config: &Config) -> Vec<String> {
+    let mut lines = Vec::new();
+    if UnixStream::connect(&config.node.socket).is_ok() {
+        let socket = config.node.socket.display();
+        lines.push(format!("warning: the node at {socket} is still serving another ledger, until it is restarted"));
+    }
+    lines.push(
+        "\nif the old cluster is still in production, keep this node away from its relays and clients.".to_owned(),
+    );
+    lines.push("if this node replaces it:".to_owned());
+    if !data_dir::exists(&config.relay.secret) {
+        let secret = config.relay.secret.display();
+        lines.push(format!("- copy {secret} from a relay; for new relays, `raftbank-relayd --new-secret` prints one"));
+    }
+    lines.extend(
+        [
+            "- never start a node of the old cluster again",
+            "- on each of its relays that you keep, delete the file `members` in the data directory and restart it",
+            "- once this node runs, add members with `bankctl cluster add`",
+            "- check that raftbank-backup.timer is enabled; it begins a new backup beside the old one",
+        ]
+        .map(str::to_owned),
+    );
+    lines
 }
 
 /// Appends a list of what is dropped, unless it is empty.
@@ -248,7 +295,9 @@ fn list<T>(lines: &mut Vec<String>, what: &str, advice: &str, items: &Listed<T>,
         let more = items.count - items.first.len() as u64;
         lines.push(format!("dropped {what}: {}. {advice}:", grouped(items.count)));
         lines.extend(items.first.iter().map(|item| format!("  {}", show(item))));
-        lines.extend((more > 0).then(|| format!("  and {} more", grouped(more))));
+        if more > 0 {
+            lines.push(format!("  and {} more", grouped(more)));
+        }
         lines.push(String::new());
     }
 }
