@@ -10,7 +10,10 @@ pub fn height_warning(text: &str) -> Option<String> {
     let text = text.trim();
     let number: u32 = text.parse().ok()?;
     let days_of = |year: u32, first_month: u32, last_month: u32| {
-        let first = Day::new(year, first_month, 1).filter(|_| (2000..2100).contains(&year))?;
+        if !(2000..2100).contains(&year) {
+            return None;
+        }
+        let first = Day::new(year, first_month, 1)?;
         let last = (28..=31).rev().find_map(|day| Day::new(year, last_month, day))?;
         Some(format!("write its first or last day: {first} or {last}"))
     };
@@ -33,12 +36,13 @@ pub fn future_date_warning(calendar: &Calendar, now_ms: u64) -> Option<String> {
     let soon_ms = now_ms + HOUR_MS;
     let today = calendar.today();
     // If the local day is closed, the ledger uses the day in UTC.
-    (today > calendar.day_of(soon_ms).max(Day::of(soon_ms))).then(|| {
-        format!(
-            "ledger time is ahead of the clock, so payments get a future date: without a value date, they are dated \
-             {today}. Tell the operator (runbook.md, Ledger time is in the future)"
-        )
-    })
+    if today <= calendar.day_of(soon_ms).max(Day::of(soon_ms)) {
+        return None;
+    }
+    Some(format!(
+        "ledger time is ahead of the clock, so payments get a future date: without a value date, they are dated \
+         {today}. Tell the operator (runbook.md, Ledger time is in the future)"
+    ))
 }
 
 #[cfg(test)]

@@ -132,7 +132,7 @@ pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static st
         ),
         single => matches!(single, Operation::Post { amount: None, .. } | Operation::Void { .. }),
     };
-    let line = lines.iter().find(is_unstated).filter(|_| entry.outcome != Outcome::Committed);
+    let line = if entry.outcome == Outcome::Committed { None } else { lines.iter().find(is_unstated) };
     let unstated = line.map(|line| match line.kind {
         LineKind::Refund if line.hold.is_some() => {
             "This request asked for whatever was left to refund. The amount shown can exceed what was captured from \
@@ -165,7 +165,9 @@ pub fn refund_sentence(summary: &Summary, show: impl Fn(Asset, Balance) -> Strin
             let named = refunded_to.iter().take(RECIPIENTS_NAMED_MAX);
             let mut parts: Vec<_> = named.map(|to| format!("{} to {}", show(to.asset, to.units), to.account)).collect();
             let others = refunded_to.len() - parts.len();
-            parts.extend((others > 0).then(|| format!("more to {}", counted(others, "other account"))));
+            if others > 0 {
+                parts.push(format!("more to {}", counted(others, "other account")));
+            }
             format!("Refunded {}.", listed(&parts))
         }
     };

@@ -49,7 +49,10 @@ pub fn overdraft(text: &str, asset: Asset) -> Result<u64, ApiError> {
 pub fn doubt(text: &str, asset: Asset) -> Option<String> {
     let (whole, fraction) = text.split_once('.')?;
     let may_be_grouped = (1..=3).contains(&whole.len()) && !whole.starts_with('0') && fraction.len() == 3;
-    let money = read(text, asset).ok().filter(|_| may_be_grouped && asset.decimals() < 3)?;
+    if !may_be_grouped || asset.decimals() >= 3 {
+        return None;
+    }
+    let money = read(text, asset).ok()?;
     let small = asset.show(money.into());
     let large = format!("{whole}{fraction}");
     Some(format!("the amount {text} is ambiguous: write {small} or {large}"))
@@ -72,9 +75,10 @@ fn without_extra_zeros(text: &str, asset: Asset) -> &str {
 pub fn check_asset(stated: Option<&str>, asset: Asset) -> Result<(), ApiError> {
     let Some(stated) = stated.filter(|stated| *stated != asset.code()) else { return Ok(()) };
     let stated: String = stated.chars().take(40).collect();
-    let actual = match asset.is_none() {
-        true => "this ledger has no assets".to_owned(),
-        false => format!("the amount would be in {asset}"),
+    let actual = if asset.is_none() {
+        "this ledger has no assets".to_owned()
+    } else {
+        format!("the amount would be in {asset}")
     };
     Err(usage_error(
         "wrong_asset",

@@ -54,7 +54,9 @@ impl NodeClient {
             };
             let hold = found.entry.request.operation.ended_hold_of_single_verb().cloned();
             related.extend(hold.clone());
-            wanted.extend(hold.filter(|_| found.entry.outcome == Outcome::Committed));
+            if found.entry.outcome == Outcome::Committed {
+                wanted.extend(hold);
+            }
             facts.add_entry(id, found.block.header.time_ms, found.entry);
         }
         for (id, step) in &query.payments {
@@ -101,13 +103,15 @@ impl NodeClient {
         let by = String::new;
         let is_remainder = options.is_remainder;
         let write = NodeRequest::WriteWithBalances { request: bytes(), by: by(), timeout_ms: 0 };
-        let forms = match (options.is_dry_run, is_remainder) {
-            (true, _) => vec![
+        let forms = if options.is_dry_run {
+            vec![
                 NodeRequest::ExplainedDryRun { request: bytes(), by: by(), height_min, is_remainder },
                 NodeRequest::DryRun { request: bytes(), by: by(), height_min },
-            ],
-            (false, true) => vec![NodeRequest::WriteRemainder { request: bytes(), by: by(), timeout_ms: 0 }, write],
-            (false, false) => vec![write],
+            ]
+        } else if is_remainder {
+            vec![NodeRequest::WriteRemainder { request: bytes(), by: by(), timeout_ms: 0 }, write]
+        } else {
+            vec![write]
         };
         let (written, entry, balances, cause) = match self.ask_first_supported(forms, retry).await? {
             NodeReply::ExplainedDryRun { written, entry, balances, cause } => (written, entry, balances, cause),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, NodeReply, NodeRequest, When};
-use raftbank_ledger::{Account, AccountState, Asset, Balance};
+use raftbank_ledger::{Account, AccountState, Asset, Assets, Balance};
 
 use crate::NodeClient;
 use crate::read::accounts::account_rows;
@@ -12,11 +12,11 @@ use crate::transport::unexpected;
 /// The state that [`NodeClient::scan_accounts`] reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScanAt {
-    /// One that includes every write acknowledged before the call.
+    /// A state that includes every write acknowledged before the call.
     Latest,
-    /// The node's own, which may be stale.
+    /// The node's own state, which may be stale.
     Local,
-    /// A past one.
+    /// The state at a past height, time or day.
     Past(When),
 }
 
@@ -27,7 +27,7 @@ pub struct ScannedAccount {
     pub account: Account,
     /// Its state.
     pub state: AccountState,
-    /// A `world` account that exists only implicitly, because no payment has used it.
+    /// Whether it is a `world` account, the counterparty of deposits and withdrawals, that no payment has used yet.
     pub is_implicit: bool,
     /// Whether it is frozen, read just before the balances. Always false at a past point.
     pub is_frozen: bool,
@@ -37,8 +37,8 @@ pub struct ScannedAccount {
 impl NodeClient {
     /// Calls `each` with the rows of a trial balance in name order. Returns their height, and the sum of each asset.
     ///
-    /// `each` must not wait for a slow reader: the rows hold up the connection, and the node drops one that stalls. For
-    /// `progress` see [`NodeClient::accounts_at`].
+    /// `each` must not wait for a slow reader: the rows hold up the connection, and the node drops one that stalls.
+    /// `progress` receives `(done, total)`, as for [`NodeClient::accounts_at`].
     pub async fn scan_accounts(
         &self,
         at: ScanAt,
@@ -51,16 +51,8 @@ impl NodeClient {
             ScanAt::Past(at) => (Some(at), 0),
         };
         let frozen = if at.is_none() { self.all_frozen(height_min).await? } else { BTreeSet::new() };
-        let row = |account: Account, state, is_implicit| {
-            let is_frozen = frozen.contains(&account);
-            ScannedAccount { account, state, is_implicit, is_frozen }
-        };
-        let mut sums: BTreeMap<_, _> = self.assets(&[]).await?.0.iter().map(|asset| (asset, 0)).collect();
-        if sums.is_empty() {
-            sums.insert(Asset::NONE, 0);
-        }
-        let mut worlds: BTreeMap<_, _> = sums.keys().map(|asset| (Account::world(*asset), *asset)).collect();
-        let implicit = |(account, asset)| row(account, AccountState::new(asset, 0), true);
+        let assets = self.all_assets().await?;
+        let mut rows = RowBuilder::new(&assets, frozen);
         let mut stream = self.stream(NodeRequest::AllAccounts { at, height_min }).await?;
         let mut height = 0;
         let mut received = 0;
@@ -71,23 +63,61 @@ impl NodeClient {
                     height = part.height;
                     received += part.accounts.len() as u64;
                     for (account, state) in account_rows(part.accounts)? {
-                        while let Some(world) = worlds.first_entry().filter(|world| *world.key() <= account) {
-                            let world = world.remove_entry();
-                            if world.0 != account {
-                                each(implicit(world));
-                            }
-                        }
-                        *sums.entry(state.asset).or_default() += state.balance;
-                        each(row(account, state, false));
+                        rows.add(account, state, &mut each);
                     }
                 }
                 NodeReply::End { count } if count == received => break,
                 other => return Err(unexpected(&other)),
             }
         }
-        for world in worlds {
-            each(implicit(world));
+        Ok((height, rows.finish(&mut each)))
+    }
+}
+
+/// Turns the node's accounts into rows, and sums them up. The node omits a `world` account that no payment has used, so
+/// this inserts its row at the right place.
+struct RowBuilder {
+    frozen: BTreeSet<Account>,
+    sums: BTreeMap<Asset, Balance>,
+    /// The `world` accounts that have no row yet.
+    worlds: BTreeMap<Account, Asset>,
+}
+
+impl RowBuilder {
+    fn new(assets: &Assets, frozen: BTreeSet<Account>) -> Self {
+        let mut sums: BTreeMap<_, _> = assets.iter().map(|asset| (asset, 0)).collect();
+        if sums.is_empty() {
+            sums.insert(Asset::NONE, 0);
         }
-        Ok((height, sums))
+        let worlds = sums.keys().map(|asset| (Account::world(*asset), *asset)).collect();
+        Self { frozen, sums, worlds }
+    }
+
+    /// Emits the row of an account, after those of the unused `world` accounts that sort before it.
+    fn add(&mut self, account: Account, state: AccountState, emit: &mut impl FnMut(ScannedAccount)) {
+        while let Some(first) = self.worlds.first_entry()
+            && *first.key() <= account
+        {
+            let (world, asset) = first.remove_entry();
+            if world != account {
+                emit(self.implicit_row(world, asset));
+            }
+        }
+        *self.sums.entry(state.asset).or_default() += state.balance;
+        let is_frozen = self.frozen.contains(&account);
+        emit(ScannedAccount { account, state, is_implicit: false, is_frozen });
+    }
+
+    /// Emits the rows of the remaining `world` accounts, and returns the sum of each asset.
+    fn finish(mut self, emit: &mut impl FnMut(ScannedAccount)) -> BTreeMap<Asset, Balance> {
+        while let Some((world, asset)) = self.worlds.pop_first() {
+            emit(self.implicit_row(world, asset));
+        }
+        self.sums
+    }
+
+    fn implicit_row(&self, world: Account, asset: Asset) -> ScannedAccount {
+        let is_frozen = self.frozen.contains(&world);
+        ScannedAccount { account: world, state: AccountState::new(asset, 0), is_implicit: true, is_frozen }
     }
 }

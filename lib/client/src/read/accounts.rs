@@ -184,17 +184,24 @@ impl NodeClient {
 
     /// The ledger's assets, and the asset of each of these accounts; `None` for one that the node does not know.
     pub async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
-        let mut found = (Assets::default(), Vec::with_capacity(accounts.len()));
+        let mut assets = Assets::default();
+        let mut of_accounts = Vec::with_capacity(accounts.len());
         // Without accounts, one request still fetches the assets.
         let parts = accounts.chunks(ASSETS_ASKED_MAX).chain(accounts.is_empty().then_some(&[][..]));
         for part in parts {
             let accounts = part.iter().map(ToString::to_string).collect();
             let reply = self.ask(NodeRequest::Assets { accounts }).await?;
-            let (assets, of) = answer!(reply, NodeReply::Assets { assets, of } => (assets, of))?;
-            found.0 = Assets::decode(&assets).map_err(damaged)?;
-            found.1.extend(of.into_iter().map(|code| code.and_then(|code| found.0.get(&code))));
+            let (encoded, codes) = answer!(reply, NodeReply::Assets { assets, of } => (assets, of))?;
+            assets = Assets::decode(&encoded).map_err(damaged)?;
+            of_accounts.extend(codes.into_iter().map(|code| assets.get(&code?)));
         }
-        Ok(found)
+        Ok((assets, of_accounts))
+    }
+
+    /// The ledger's assets.
+    pub(crate) async fn all_assets(&self) -> Result<Assets, ApiError> {
+        let (assets, _) = self.assets(&[]).await?;
+        Ok(assets)
     }
 
     /// For each payment, the refunded amount in minor units (for a linked transfer, the number of legs) and the id of

@@ -23,7 +23,7 @@ impl NodeClient {
     /// Adds up all accounts.
     pub async fn trial_balance(&self, accounts: Accounts) -> Result<TrialBalance, ApiError> {
         let Accounts { height, mut rows } = accounts;
-        let (assets, _) = self.assets(&[]).await?;
+        let assets = self.all_assets().await?;
         let mut assets: Vec<Asset> = assets.iter().collect();
         if assets.is_empty() {
             assets.push(Asset::NONE);

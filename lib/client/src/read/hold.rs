@@ -73,7 +73,10 @@ fn changes_in(Moved { entry, height, time_ms, .. }: &Moved, hold: &RequestId) ->
 }
 
 fn final_capture(hold: &Pending, (height, time_ms): (u64, u64)) -> Option<HoldChange> {
-    let id = hold.ended_by.clone().filter(|_| hold.status == PendingStatus::Posted)?;
+    if hold.status != PendingStatus::Posted {
+        return None;
+    }
+    let id = hold.ended_by.clone()?;
     let amount = Money { amount: Amount::new(hold.posted.saturating_sub(hold.partial)).ok()?, ..hold.amount };
     Some(HoldChange { id, kind: LineKind::Capture, amount, expires_ms: None, height, time_ms })
 }

@@ -123,7 +123,7 @@ impl NodeClient {
 
     /// The committed height, confirmed by a quorum.
     pub async fn newest_height(&self) -> Result<u64, ApiError> {
-        let (assets, _) = self.assets(&[]).await?;
+        let assets = self.all_assets().await?;
         let asset = assets.iter().next().unwrap_or(Asset::NONE);
         Ok(self.balance(Account::world(asset).as_str(), false).await?.height)
     }

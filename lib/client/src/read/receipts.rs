@@ -63,7 +63,10 @@ impl NodeClient {
         let holds = self.ended_holds(std::slice::from_ref(entry), header.height).await?;
         let missing = || ProofError::NotProven(format!("block {} does not have these movements", header.height));
         let Some(leaf) = MovementLeaf::of(*index, entry, holds.values().next(), account) else {
-            return Err(account.map_or_else(|| invalid_proof(&missing()), |account| no_movements(found, account)));
+            return Err(match account {
+                Some(account) => no_movements(found, account),
+                None => invalid_proof(&missing()),
+            });
         };
         let trees = self.trees.of(header.hash());
         let Some(paths) = trees.movements.get_or_try_init(|| self.movement_paths(found)).await? else {

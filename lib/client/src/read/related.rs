@@ -49,12 +49,16 @@ impl NodeClient {
             let at = (row.height, row.index);
             let refunded = row.entry.refunded_holds();
             let related = row.entry.related_holds().into_iter().filter_map(|id| {
-                let mut hold = placed.get(id).filter(|(position, _)| *position <= at)?.1.clone();
+                let (_, hold) = placed.get(id).filter(|(position, _)| *position <= at)?;
+                let mut hold = hold.clone();
                 if let Some(finished) = ended_by_single_verb(&row.entry).and_then(|id| current.get(id)) {
                     hold.pending.amount = finished.amount;
                 }
-                let capture = only_capture(id).filter(|_| refunded.contains(id)).and_then(|by| captures.get(by));
-                if let Some((_, metadata)) = capture.filter(|(position, _)| *position <= at) {
+                if refunded.contains(id)
+                    && let Some(capture) = only_capture(id)
+                    && let Some((position, metadata)) = captures.get(capture)
+                    && *position <= at
+                {
                     hold.capture_metadata = metadata.clone();
                 }
                 Some(hold)
@@ -147,5 +151,5 @@ impl NodeClient {
 
 /// The hold of a committed single post or void, whose entry does not record what was still held.
 pub(super) fn ended_by_single_verb(entry: &Entry) -> Option<&RequestId> {
-    entry.request.operation.ended_hold_of_single_verb().filter(|_| entry.outcome == Outcome::Committed)
+    if entry.outcome == Outcome::Committed { entry.request.operation.ended_hold_of_single_verb() } else { None }
 }

@@ -110,7 +110,7 @@ impl NodeClient {
         };
         let cursor =
             |last: &TurnoverSums| format!("{}~{}~{}~{}", reply.height, report.group.name(), last.key, last.asset.0);
-        let next = reply.rows.last().filter(|_| reply.has_more).map(cursor);
+        let next = if reply.has_more { reply.rows.last().map(cursor) } else { None };
         let row = |TurnoverSums { key, asset, opening, money_in, money_out, .. }| {
             Ok(TurnoverRow { key, asset: wire::asset(&asset).map_err(damaged)?, opening, money_in, money_out })
         };

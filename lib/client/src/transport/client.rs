@@ -72,6 +72,15 @@ impl<Q: Question> Alternates<Q> {
     }
 }
 
+/// How one attempt at one daemon has ended.
+enum Attempt<R> {
+    Replied(R),
+    /// The connection has failed, or the daemon has used up its share of the timeout.
+    Unanswered(Heard<'static>),
+    /// The client has stopped waiting, because the node is cut off from a quorum that works without it.
+    CutOff(Heard<'static>),
+}
+
 impl<Q: Question> Client<Q> {
     /// Creates a client for the daemon at this socket, without connecting. No request takes longer than `timeout`.
     pub fn new(socket: impl Into<PathBuf>, timeout: Duration) -> Self {
@@ -214,7 +223,9 @@ impl<Q: Question> Client<Q> {
     /// Sends future requests to this socket first. Requests in flight at another daemon continue.
     pub async fn prefer(&self, socket: &Path) {
         let mut endpoints = self.endpoints.lock().await;
-        if let Some(at @ 1..) = endpoints.sockets.iter().position(|known| known == socket) {
+        if let Some(at) = endpoints.sockets.iter().position(|known| known == socket)
+            && at > 0
+        {
             endpoints.sockets.rotate_left(at);
             endpoints.connection = None;
         }
@@ -313,6 +324,7 @@ impl<Q: Question> Client<Q> {
         Retry::among(self.daemons)
     }
 
+    /// Repeats a request until `retry` accepts a response as final, or until the timeout.
     #[boxed(Sync)]
     #[inline(never)]
     pub(crate) async fn ask_until_settled(&self, mut request: Q, retry: &mut Retry) -> Result<Q::Reply, ApiError> {
@@ -320,69 +332,90 @@ impl<Q: Question> Client<Q> {
             request.set_author(author);
         }
         let begun = Instant::now();
-        // Re-read each time, because the suggested timeout arrives with the connection.
-        let left = || self.timeout().saturating_sub(begun.elapsed());
-        let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
-        let mut patient = self.patient;
-        let mut failed = None;
-        while let Some(limit) = Some(left()).filter(|left| !left.is_zero()) {
-            let is_not_executed = request.writes() && failed.is_some() && !retry.is_unknown();
-            if is_not_executed && limit < self.timeout() / LAST_ATTEMPT_DIVISOR {
+        let mut has_connected = false;
+        let mut last_error = None;
+        loop {
+            let left = self.time_left(begun);
+            let is_not_executed = request.writes() && last_error.is_some() && !retry.is_unknown();
+            if left.is_zero() || (is_not_executed && left < self.timeout() / LAST_ATTEMPT_DIVISOR) {
                 break;
             }
-            match self.connection(limit).await {
-                Ok(connection) => {
-                    patient = true;
-                    if let Some(setting) = &self.unless {
-                        request = request.unless(setting, connection.level());
-                    }
-                    let left = left();
-                    let timeout = self.timeout();
-                    let share = left.min(timeout / tries);
-                    request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
-                    // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.
-                    let limit = left.min(share + timeout / 10);
-                    let response = tokio::select! {
-                        biased;
-                        response = connection.call(&request, limit) => response,
-                        () = self.cut_off(&connection), if self.seeks_leader => {
-                            retry.heard(if request.writes() { Heard::Nothing } else { Heard::NotSent });
-                            continue;
-                        }
-                    };
-                    match response {
-                        Ok(reply) => {
-                            if retry.heard(Heard::of(&reply)) == Next::Done {
-                                // An earlier copy may have found another level, or no such setting.
-                                return reply.into_result().map_err(|error| match error.code.as_str() {
-                                    UPGRADE_REQUIRED | SETTING_EXISTS => retry.objection(error),
-                                    _ => error,
-                                });
-                            }
-                            failed = reply.error().filter(|error| !error.is_stopping()).cloned().or(failed);
-                        }
-                        Err(error) => {
-                            let harmless = error.not_sent() || !request.writes();
-                            retry.heard(if harmless { Heard::NotSent } else { Heard::Nothing });
+            let connection = match self.connection(left).await {
+                Ok(connection) => connection,
+                Err(error) if !self.patient && !has_connected => return Err(unreachable::<Q>(&error)),
+                Err(error) => {
+                    if self.patient || is_other_cluster(&error) {
+                        last_error = Some(unreachable::<Q>(&error));
+                        if self.has_lost_patience() {
+                            break;
                         }
                     }
-                    self.fail_over(&connection);
-                    if connection.is_closed() {
-                        continue;
-                    }
+                    self.back_off(begun).await;
+                    continue;
                 }
-                Err(error) if !patient => return Err(unreachable::<Q>(&error)),
-                Err(error) if self.patient || is_other_cluster(&error) => {
-                    failed = Some(unreachable::<Q>(&error));
-                    if self.has_lost_patience() {
-                        break;
-                    }
-                }
-                Err(_) => {}
+            };
+            has_connected = true;
+            if let Some(setting) = &self.unless {
+                request = request.unless(setting, connection.level());
             }
-            sleep(RETRY_INTERVAL.min(left())).await;
+            match self.attempt(&connection, &mut request, begun).await {
+                Attempt::Replied(reply) => {
+                    if retry.heard(Heard::of(&reply)) == Next::Done {
+                        return final_result(reply, retry);
+                    }
+                    if let Some(error) = reply.error()
+                        && !error.is_stopping()
+                    {
+                        last_error = Some(error.clone());
+                    }
+                }
+                Attempt::Unanswered(heard) => {
+                    retry.heard(heard);
+                }
+                Attempt::CutOff(heard) => {
+                    // The shared connection has already moved to a node with a quorum.
+                    retry.heard(heard);
+                    continue;
+                }
+            }
+            self.fail_over(&connection);
+            if !connection.is_closed() {
+                self.back_off(begun).await;
+            }
         }
-        Err(self.timeout_error(retry, failed).await)
+        Err(self.timeout_error(retry, last_error).await)
+    }
+
+    /// Sends a request once, and waits for this daemon's share of the timeout.
+    async fn attempt(&self, connection: &Connection<Q>, request: &mut Q, begun: Instant) -> Attempt<Q::Reply> {
+        let left = self.time_left(begun);
+        let timeout = self.timeout();
+        let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
+        let share = left.min(timeout / tries);
+        request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
+        // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.
+        let limit = left.min(share + timeout / 10);
+        // A read has no effect, so one without a response is as harmless as one that was never sent.
+        let silence = if request.writes() { Heard::Nothing } else { Heard::NotSent };
+        tokio::select! {
+            biased;
+            response = connection.call(request, limit) => match response {
+                Ok(reply) => Attempt::Replied(reply),
+                Err(error) if error.not_sent() => Attempt::Unanswered(Heard::NotSent),
+                Err(_) => Attempt::Unanswered(silence),
+            },
+            () = self.cut_off(connection), if self.seeks_leader => Attempt::CutOff(silence),
+        }
+    }
+
+    /// The rest of a request's timeout. It can grow, because the suggested timeout arrives with the connection.
+    fn time_left(&self, begun: Instant) -> Duration {
+        self.timeout().saturating_sub(begun.elapsed())
+    }
+
+    /// Pauses between two attempts.
+    async fn back_off(&self, begun: Instant) {
+        sleep(RETRY_INTERVAL.min(self.time_left(begun))).await;
     }
 
     fn has_lost_patience(&self) -> bool {
@@ -391,10 +424,12 @@ impl<Q: Question> Client<Q> {
         self.outage_max.zip(since).is_some_and(|(outage_max, since)| since.elapsed() >= outage_max)
     }
 
-    /// Builds the error for a timeout. `failed` is the last error that a daemon reported.
-    async fn timeout_error(&self, retry: &Retry, failed: Option<ApiError>) -> ApiError {
+    /// Builds the error for a timeout. `last_error` is the last one that a daemon reported.
+    async fn timeout_error(&self, retry: &Retry, last_error: Option<ApiError>) -> ApiError {
         let kind = if retry.is_unknown() { FailKind::Unknown } else { FailKind::NotExecuted };
-        if let Some(error) = failed.filter(|error| error.kind == kind) {
+        if let Some(error) = last_error
+            && error.kind == kind
+        {
             return error;
         }
         if kind == FailKind::Unknown {
@@ -433,6 +468,15 @@ impl<Q: Question> Client<Q> {
         let responses = connection.stream(&request).await;
         Ok(Stream { responses, limit: self.timeout(), _connection: connection })
     }
+}
+
+/// Converts the response that ends a request.
+fn final_result<R: Reply>(reply: R, retry: &Retry) -> Result<R, ApiError> {
+    reply.into_result().map_err(|error| match error.code.as_str() {
+        // An earlier copy may have found another level, or no such setting.
+        UPGRADE_REQUIRED | SETTING_EXISTS => retry.objection(error),
+        _ => error,
+    })
 }
 
 /// Converts a failure to connect.

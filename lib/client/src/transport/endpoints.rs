@@ -58,7 +58,11 @@ impl<Q: Question> Endpoints<Q> {
         }
         let connected = self.connect_to_first(pin, deadline).await;
         self.failed = connected.as_ref().err().map(|error| (Instant::now(), error.clone()));
-        self.unreachable_since = connected.is_err().then(|| self.unreachable_since.unwrap_or_else(Instant::now));
+        if connected.is_ok() {
+            self.unreachable_since = None;
+        } else {
+            self.unreachable_since.get_or_insert_with(Instant::now);
+        }
         self.connection = connected.as_ref().ok().cloned();
         self.searched_at = None;
         connected

@@ -13,9 +13,10 @@ pub(crate) fn damaged(error: DecodeError) -> ApiError {
 
 /// The error for bytes of a later version, which are not corruption.
 pub(crate) fn newer(error: &DecodeError) -> Option<ApiError> {
-    error.is_newer().then(|| {
-        ApiError::new(FailKind::Usage, NEWER_VERSION, format!("the ledger has an entry {error}. Upgrade this client"))
-    })
+    if !error.is_newer() {
+        return None;
+    }
+    Some(ApiError::new(FailKind::Usage, NEWER_VERSION, format!("the ledger has an entry {error}. Upgrade this client")))
 }
 
 /// The error for a response of the wrong type.

@@ -76,8 +76,13 @@ impl Draft<'_> {
             match builder.step(step) {
                 Ok(step) => builder.built.prepared.transaction.steps.push(step),
                 Err(error) => {
-                    let earlier = builder.built.wrong_asset.filter(|_| form == Form::Transaction);
-                    return Err(earlier.unwrap_or(StepError { step: Some(number), error }));
+                    // A transaction reports its first mistake, which may be the wrong asset of an earlier step.
+                    if form == Form::Transaction
+                        && let Some(earlier) = builder.built.wrong_asset
+                    {
+                        return Err(earlier);
+                    }
+                    return Err(StepError { step: Some(number), error });
                 }
             }
         }
@@ -87,6 +92,7 @@ impl Draft<'_> {
 }
 
 impl Builder<'_> {
+    /// Builds and checks the next step.
     fn step(&mut self, step: &NewStep) -> Result<Step, ApiError> {
         let step = match step {
             NewStep::Transfer { from, to, amount, asset, memo, force } => {
@@ -99,71 +105,114 @@ impl Builder<'_> {
                 self.place_hold(&id, &leg);
                 Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
             }
-            NewStep::Post { amount: None, is_final: Some(false), .. } => {
-                return Err(usage_error("bad_amount", "a partial capture (\"final\": false) needs an amount"));
-            }
             NewStep::Post { hold, amount, asset, memo, is_final } => {
-                let hold = request_id(hold)?;
-                match self.amount_of_hold(&hold, amount.as_ref(), asset.as_deref())? {
-                    Some(amount) if *is_final == Some(false) => Step::PartialPost { hold, amount, memo: memo.clone() },
-                    amount => Step::Post { hold, amount, memo: memo.clone() },
-                }
+                self.capture(hold, amount.as_ref(), asset.as_deref(), memo, is_final.unwrap_or(true))?
             }
-            NewStep::Void { hold } => {
-                let hold = request_id(hold)?;
-                if self.draft.needs_holds {
-                    let asset = self.asset_of_hold(&hold)?;
-                    self.note_asset(asset, None);
-                }
-                Step::Void { hold }
-            }
+            NewStep::Void { hold } => self.void(hold)?,
             NewStep::Adjust { hold, amount, asset, expires_in_s } => {
                 let hold = request_id(hold)?;
                 let amount = self.amount_of_hold(&hold, amount.as_ref(), asset.as_deref())?;
                 Step::Adjust { hold, amount, timeout_ms: expires_in_s.map(|seconds| seconds.saturating_mul(1_000)) }
             }
             NewStep::Reverse { request, step, amount, asset, memo, force } => {
-                let request = request_id(request)?;
-                let is_plain = step.is_none() && !force;
-                if let Some(amount) = amount {
-                    money::check(&amount.0)?;
-                }
-                if is_plain && self.draft.form == Form::Single {
-                    self.built.refund = self.single_refund(&request)?;
-                }
-                let amount = self.refund(&request, *step, amount.as_ref(), asset.as_deref())?;
-                if let Some(Operation::Reverse { amount: left, memo: own, .. }) = &mut self.built.refund {
-                    *left = amount.or(*left);
-                    own.clone_from(memo);
-                }
-                Step::Refund { request, step: *step, amount, memo: memo.clone(), force: *force }
+                let target = RefundTarget { payment: request_id(request)?, step: *step };
+                self.refund(target, amount.as_ref(), asset.as_deref(), memo, *force)?
             }
             NewStep::Draw { from: Sources(from), to, amount, asset, memo } => {
-                if !(1..=SOURCES_MAX).contains(&from.len()) {
-                    let message = format!("a draw has {} sources; 1 to {SOURCES_MAX} are allowed", from.len());
-                    return Err(usage_error("bad_argument", message));
-                }
-                let from = from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?;
-                let to = account(to)?;
-                let amount = match (amount, asset) {
-                    (None, None) => None,
-                    _ => self.read(amount.as_ref(), asset.as_deref(), self.asset_of(&from, &to)?)?,
-                };
-                Step::Draw { from, to, amount, memo: memo.clone() }
+                self.draw(from, to, amount.as_ref(), asset.as_deref(), memo)?
             }
-            NewStep::Open { account: name, asset, overdraft } => {
-                let account = account(name)?;
-                let asset = self.asset_to_open(&account, asset.as_deref())?;
-                let overdraft = overdraft.as_ref().map_or(Ok(0), |limit| money::overdraft(&limit.0, asset))?;
-                self.opened.insert(account.clone(), *self.built.asset.insert(asset));
-                Step::Open { account, asset, overdraft }
-            }
+            NewStep::Open { account, asset, overdraft } => self.open(account, asset.as_deref(), overdraft.as_ref())?,
         };
         // The request is checked again as a whole, which suffices for a plain transfer.
         if self.draft.form == Form::Transaction || !matches!(step, Step::Transfer(_)) {
             step.check().map_err(|error| usage_error("bad_argument", error))?;
         }
         Ok(step)
+    }
+
+    fn capture(
+        &mut self,
+        hold: &str,
+        amount: Option<&Amount>,
+        stated: Option<&str>,
+        memo: &str,
+        is_final: bool,
+    ) -> Result<Step, ApiError> {
+        if !is_final && amount.is_none() {
+            return Err(usage_error("bad_amount", "a partial capture (\"final\": false) needs an amount"));
+        }
+        let hold = request_id(hold)?;
+        match self.amount_of_hold(&hold, amount, stated)? {
+            Some(amount) if !is_final => Ok(Step::PartialPost { hold, amount, memo: memo.to_owned() }),
+            amount => Ok(Step::Post { hold, amount, memo: memo.to_owned() }),
+        }
+    }
+
+    fn void(&mut self, hold: &str) -> Result<Step, ApiError> {
+        let hold = request_id(hold)?;
+        if self.draft.needs_holds {
+            let asset = self.asset_of_hold(&hold)?;
+            self.note_asset(asset, None);
+        }
+        Ok(Step::Void { hold })
+    }
+
+    /// Builds a refund step. For a plain refund on its own, it also builds the equivalent single operation.
+    fn refund(
+        &mut self,
+        target: RefundTarget,
+        amount: Option<&Amount>,
+        stated: Option<&str>,
+        memo: &str,
+        force: bool,
+    ) -> Result<Step, ApiError> {
+        let RefundTarget { payment, step } = target;
+        if let Some(amount) = amount {
+            money::check(&amount.0)?;
+        }
+        let is_plain = step.is_none() && !force;
+        if is_plain && self.draft.form == Form::Single {
+            self.built.refund = self.single_refund(&payment)?;
+        }
+        let amount = self.amount_of_refund(&payment, step, amount, stated)?;
+        if let Some(Operation::Reverse { amount: single_amount, memo: single_memo, .. }) = &mut self.built.refund {
+            *single_amount = amount.or(*single_amount);
+            memo.clone_into(single_memo);
+        }
+        Ok(Step::Refund { request: payment, step, amount, memo: memo.to_owned(), force })
+    }
+
+    fn draw(
+        &mut self,
+        from: &[String],
+        to: &str,
+        amount: Option<&Amount>,
+        stated: Option<&str>,
+        memo: &str,
+    ) -> Result<Step, ApiError> {
+        if !(1..=SOURCES_MAX).contains(&from.len()) {
+            let message = format!("a draw has {} sources; 1 to {SOURCES_MAX} are allowed", from.len());
+            return Err(usage_error("bad_argument", message));
+        }
+        let from = from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?;
+        let to = account(to)?;
+        let amount = match (amount, stated) {
+            (None, None) => None,
+            _ => self.read(amount, stated, self.asset_of(&from, &to)?)?,
+        };
+        Ok(Step::Draw { from, to, amount, memo: memo.to_owned() })
+    }
+
+    fn open(&mut self, name: &str, code: Option<&str>, overdraft: Option<&Amount>) -> Result<Step, ApiError> {
+        let account = account(name)?;
+        let asset = self.asset_to_open(&account, code)?;
+        let overdraft = match overdraft {
+            Some(limit) => money::overdraft(&limit.0, asset)?,
+            None => 0,
+        };
+        self.built.asset = Some(asset);
+        self.opened.insert(account.clone(), asset);
+        Ok(Step::Open { account, asset, overdraft })
     }
 
     fn leg(
@@ -177,8 +226,14 @@ impl Builder<'_> {
         let from = account(from)?;
         let to = account(to)?;
         let [first, other] = if self.draft.form == Form::Deposit { [&to, &from] } else { [&from, &to] };
-        let asset =
-            self.asset_of(slice::from_ref(first), other).or_else(|error| money::check(&amount.0).and(Err(error)))?;
+        let asset = match self.asset_of(slice::from_ref(first), other) {
+            Ok(asset) => asset,
+            Err(error) => {
+                // A malformed amount is reported before an unknown account.
+                money::check(&amount.0)?;
+                return Err(error);
+            }
+        };
         let amount = self.money(amount, asset)?;
         self.note_asset(asset, stated);
         Ok(Leg { from, to, amount, memo: memo.to_owned() })
@@ -218,18 +273,19 @@ impl Builder<'_> {
         }
         // The payer decides, whatever else is cached: a retry must yield the same request.
         self.facts.require(Freshness::Local)?;
-        let advice = match from[0].is_world() {
-            _ if self.draft.needs_accounts => "",
-            true => "; each asset has its own, such as world:EUR",
-            false => "; open it first",
+        let known = from.iter().chain([to]).find_map(|account| self.known(account));
+        known.or_else(|| self.only_asset(self.draft.needs_accounts)).ok_or_else(|| self.unknown_payer(&from[0]))
+    }
+
+    fn unknown_payer(&self, payer: &Account) -> ApiError {
+        let advice = if self.draft.needs_accounts {
+            ""
+        } else if payer.is_world() {
+            "; each asset has its own, such as world:EUR"
+        } else {
+            "; open it first"
         };
-        let message = || format!("account {} does not exist{advice}", from[0]);
-        match from.iter().chain([to]).find_map(|account| self.known(account)) {
-            Some(asset) => Ok(asset),
-            None => self
-                .only_asset(self.draft.needs_accounts)
-                .ok_or_else(|| self.facts.refusal("unknown_account", message())),
-        }
+        self.facts.refusal("unknown_account", format!("account {payer} does not exist{advice}"))
     }
 
     /// A ledger without assets never gets any.
@@ -239,8 +295,14 @@ impl Builder<'_> {
 
     /// The asset of an account or hold that does not exist. At a node that is behind it might, in a new asset.
     fn only_asset(&self, must_exist: bool) -> Option<Asset> {
-        let only = money::only(self.facts.assets.as_ref()?).filter(|_| self.facts.freshness == Freshness::Current);
-        self.whole_units().or(only).filter(|_| !must_exist)
+        if must_exist {
+            return None;
+        }
+        if self.facts.freshness != Freshness::Current {
+            return self.whole_units();
+        }
+        let assets = self.facts.assets.as_ref()?;
+        self.whole_units().or_else(|| money::only(assets))
     }
 
     fn asset_to_open(&self, account: &Account, code: Option<&str>) -> Result<Asset, ApiError> {
@@ -305,7 +367,7 @@ impl Builder<'_> {
     }
 
     fn single_refund(&self, payment: &RequestId) -> Result<Option<Operation>, ApiError> {
-        let id = self.draft.id.filter(|_| self.built.is_remainder);
+        let id = if self.built.is_remainder { self.draft.id } else { None };
         // The leader reduces a stale remainder, but at a lower level it may be too old for that.
         if self.built.is_remainder
             && self.facts.level < WALLET_LEVEL
@@ -317,7 +379,7 @@ impl Builder<'_> {
     }
 
     /// Quotes a payment, and reads an amount in its asset.
-    fn refund(
+    fn amount_of_refund(
         &mut self,
         payment: &RequestId,
         step: Option<u8>,

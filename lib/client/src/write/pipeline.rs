@@ -62,9 +62,10 @@ impl NodeClient {
         let mut retry = self.retry();
         // A dry run is served by one node alone, which must first have seen every acknowledged write.
         let height_min = if is_dry_run { Box::pin(self.caught_up_height()).await? } else { 0 };
-        let message = match is_dry_run {
-            true => NodeRequest::ExecuteDryRun { request: bytes, by, height_min, is_remainder },
-            false => NodeRequest::Execute { request: bytes, by, timeout_ms: 0, is_remainder },
+        let message = if is_dry_run {
+            NodeRequest::ExecuteDryRun { request: bytes, by, height_min, is_remainder }
+        } else {
+            NodeRequest::Execute { request: bytes, by, timeout_ms: 0, is_remainder }
         };
         let mut reply = match self.ask_until_settled(message, &mut retry).await {
             // The node is older than this message, as during a rolling upgrade.

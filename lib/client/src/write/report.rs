@@ -48,13 +48,14 @@ impl Execution {
         let ExecutedReply { written, balances, entry, holds, cause, detail, warnings, .. } = reply;
         let is_committed = written.outcome == WriteOutcome::Committed;
         let holds = decode_holds(&holds)?;
-        let entry = (is_dry_run || is_committed && !entry.is_empty())
-            .then(|| Entry::decode(&entry))
-            .transpose()
-            .map_err(damaged)?;
-        let effects =
-            || entry.as_ref().and_then(|entry| entry.effects(&holds)).ok_or_else(|| unexpected(&"no effects"));
-        let effects = (is_committed && request.operation.has_effects()).then(effects).transpose()?;
+        let has_entry = is_dry_run || (is_committed && !entry.is_empty());
+        let entry = if has_entry { Some(Entry::decode(&entry).map_err(damaged)?) } else { None };
+        let effects = if is_committed && request.operation.has_effects() {
+            let effects = entry.as_ref().and_then(|entry| entry.effects(&holds));
+            Some(effects.ok_or_else(|| unexpected(&"no effects"))?)
+        } else {
+            None
+        };
         let warnings = if is_committed { warnings::collect(request, &holds, warnings) } else { Vec::new() };
         let id = request.id.clone();
         let balances = after(balances)?;

@@ -138,7 +138,10 @@ impl Calendar {
             return self.today;
         }
         let now = Timestamp::now();
-        let Ok(ahead_s @ 1..) = u64::try_from(TimeZone::system().to_offset(now).seconds()) else { return self.today };
+        let ahead_s = u64::try_from(TimeZone::system().to_offset(now).seconds()).unwrap_or(0);
+        if ahead_s == 0 {
+            return self.today;
+        }
         self.today.max(Day::of(millis(now).unwrap_or(0) + ahead_s * 1_000))
     }
 }

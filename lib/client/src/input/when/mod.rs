@@ -86,7 +86,10 @@ fn when_on(text: &str, today: Day) -> Result<When, String> {
         _ => {}
     }
     let iso = typed::to_iso(text, Timestamp::now(), &TimeZone::system()).ok_or_else(wrong)?;
-    Day::parse(&iso).map_or_else(|| iso_time(&iso, wrong), |day| Ok(When::Day(day.number())))
+    match Day::parse(&iso) {
+        Some(day) => Ok(When::Day(day.number())),
+        None => iso_time(&iso, wrong),
+    }
 }
 
 /// Reads a date with a time of day, in ISO 8601. `wrong` is the error for anything else.
@@ -104,7 +107,8 @@ fn iso_time(text: &str, wrong: impl Fn() -> String + Copy) -> Result<When, Strin
             text.parse::<Zoned>().map_err(conflict)?.timestamp()
         }
         (None, zone) => {
-            let moment = zone.map_or_else(local_zone, Ok)?.to_ambiguous_timestamp(pieces.date().to_datetime(time));
+            let zone = zone.map_or_else(local_zone, Ok)?;
+            let moment = zone.to_ambiguous_timestamp(pieces.date().to_datetime(time));
             match moment.offset() {
                 AmbiguousOffset::Unambiguous { .. } => moment.unambiguous().map_err(|_| wrong())?,
                 AmbiguousOffset::Gap { .. } => {

@@ -41,9 +41,10 @@ pub fn to_iso(text: &str, now: Timestamp, local: &TimeZone) -> Option<String> {
 
 /// Splits `2026-11-30T09:28` at the `T`, and `09:28Z` or `09:28+01:00` before the zone.
 fn without_suffix(word: &str) -> Vec<&str> {
-    let Some(colon) = word.find(':').filter(|_| word.starts_with(|c: char| c.is_ascii_digit())) else {
+    if !word.starts_with(|c: char| c.is_ascii_digit()) {
         return vec![word];
-    };
+    }
+    let Some(colon) = word.find(':') else { return vec![word] };
     let (date, rest) = word[..colon].find('T').map_or(("", word), |at| (&word[..at], &word[at + 1..]));
     let (clock, zone) = rest.split_at(rest.find(['+', '-', 'Z', 'z', 'U', '[']).unwrap_or(rest.len()));
     [date, clock, zone].into_iter().filter(|part| !part.is_empty()).collect()

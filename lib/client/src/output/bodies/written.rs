@@ -73,7 +73,7 @@ impl WrittenBody {
                 ..self
             };
         }
-        let effects = entry.effects(&BTreeMap::new()).filter(|_| entry.request.operation.has_effects());
+        let effects = if entry.request.operation.has_effects() { entry.effects(&BTreeMap::new()) } else { None };
         Self { effects: effects.map(|effects| effect_bodies(entry, &effects)), ..self }
     }
 

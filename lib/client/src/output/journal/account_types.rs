@@ -82,9 +82,10 @@ impl AccountTypes {
     /// `bad_argument`.
     #[doc(hidden)]
     pub fn require_empty(&self) -> Result<(), ApiError> {
-        match self.is_empty() {
-            true => Ok(()),
-            false => Err(usage_error("bad_argument", "account types need the format hledger or beancount")),
+        if self.is_empty() {
+            Ok(())
+        } else {
+            Err(usage_error("bad_argument", "account types need the format hledger or beancount"))
         }
     }
 

@@ -95,7 +95,9 @@ pub fn statement_csv(report: &Report, span: Span, audience: Audience) -> String 
 /// ledger without metadata see no change.
 pub fn table(columns: &[&str], rows: &[Cells]) -> String {
     let mut columns = columns.to_vec();
-    columns.extend(rows.iter().any(|row| row.contains_key("metadata")).then_some("metadata"));
+    if rows.iter().any(|row| row.contains_key("metadata")) {
+        columns.push("metadata");
+    }
     let mut text = String::new();
     write_row(&mut text, &columns);
     write_rows(&mut text, &columns, rows);

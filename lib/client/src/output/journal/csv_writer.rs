@@ -121,7 +121,11 @@ impl CsvWriter {
     }
 
     fn header(&self, out: &mut String, columns: &[&str]) {
-        write_row(out, &columns.iter().copied().chain(self.has_metadata.then_some("metadata")).collect::<Vec<_>>());
+        let mut columns = columns.to_vec();
+        if self.has_metadata {
+            columns.push("metadata");
+        }
+        write_row(out, &columns);
     }
 
     fn balance(&self, out: &mut String, verb: &str, end: Option<When>, asset: Asset, balance: Balance) {

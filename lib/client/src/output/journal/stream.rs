@@ -154,20 +154,7 @@ impl JournalStream {
                         self.survey.add(account, &self.types);
                     }
                 }
-                None => {
-                    match self.syntax {
-                        Syntax::Hledger => {
-                            hledger::preamble(&mut out, &self.survey.assets);
-                            for kind in &self.survey.wrong_guesses {
-                                hledger::prevent_guessing(&mut out, *kind);
-                            }
-                        }
-                        _ => out.push_str(beancount::PREAMBLE),
-                    }
-                    out.extend(self.warnings().iter().map(|warning| format!("; warning: {warning}\n")));
-                    self.opening_date = self.opening_date.or(self.survey.first_payment).or(Some(self.today));
-                    self.phase = Phase::Declarations(self.payments.accounts());
-                }
+                None => self.end_survey(&mut out),
             },
             Phase::Declarations(accounts) => match accounts.next().await? {
                 Some(accounts) => {
@@ -175,30 +162,13 @@ impl JournalStream {
                         self.declare_through(&mut out, account);
                     }
                 }
-                None => {
-                    for (world, asset) in std::mem::take(&mut self.survey.worlds) {
-                        self.declare(&mut out, &world, asset, self.opening_day());
-                    }
-                    let has_opening = self.survey.has_opening;
-                    self.phase = if has_opening { Phase::Opening(self.payments.accounts()) } else { Phase::Payments };
-                }
+                None => self.end_declarations(&mut out),
             },
             Phase::Opening(accounts) => match accounts.next().await? {
                 Some(accounts) => self.write(&mut out, &opening(&accounts, self.opening_day())),
                 None => self.phase = Phase::Payments,
             },
-            Phase::Payments => {
-                if self.unwritten.as_slice().is_empty() {
-                    let Some(payments) = self.payments.next().await? else { return Ok(None) };
-                    self.payment_count += payments.len();
-                    self.unwritten = payments.into_iter();
-                }
-                while out.len() < PIECE_BYTES
-                    && let Some(payment) = self.unwritten.next()
-                {
-                    self.write(&mut out, &payment);
-                }
-            }
+            Phase::Payments => return self.next_payments().await,
         }
         Ok(Some(out))
     }
@@ -206,6 +176,45 @@ impl JournalStream {
     /// Blocks read so far, and in all.
     pub fn progress(&self) -> (u64, u64) {
         self.payments.progress()
+    }
+
+    /// Writes the first lines, which depend on all accounts, and moves on to the declarations.
+    fn end_survey(&mut self, out: &mut String) {
+        if let Syntax::Hledger = self.syntax {
+            hledger::preamble(out, &self.survey.assets);
+            for kind in &self.survey.wrong_guesses {
+                hledger::prevent_guessing(out, *kind);
+            }
+        } else {
+            out.push_str(beancount::PREAMBLE);
+        }
+        out.extend(self.warnings().iter().map(|warning| format!("; warning: {warning}\n")));
+        self.opening_date = self.opening_date.or(self.survey.first_payment).or(Some(self.today));
+        self.phase = Phase::Declarations(self.payments.accounts());
+    }
+
+    /// Declares the `world` accounts that sort after all others, and moves on to the opening balances, if any.
+    fn end_declarations(&mut self, out: &mut String) {
+        for (world, asset) in std::mem::take(&mut self.survey.worlds) {
+            self.declare(out, &world, asset, self.opening_day());
+        }
+        self.phase = if self.survey.has_opening { Phase::Opening(self.payments.accounts()) } else { Phase::Payments };
+    }
+
+    /// Returns the next piece of payments, or `None` after the last.
+    async fn next_payments(&mut self) -> Result<Option<String>, ApiError> {
+        if self.unwritten.as_slice().is_empty() {
+            let Some(payments) = self.payments.next().await? else { return Ok(None) };
+            self.payment_count += payments.len();
+            self.unwritten = payments.into_iter();
+        }
+        let mut out = String::new();
+        while out.len() < PIECE_BYTES
+            && let Some(payment) = self.unwritten.next()
+        {
+            self.write(&mut out, &payment);
+        }
+        Ok(Some(out))
     }
 
     fn opening_day(&self) -> Day {
@@ -222,7 +231,7 @@ impl JournalStream {
             is_declared = world == account.account;
         }
         let first_use = if has_opening(account) { Some(self.opening_day()) } else { account.first_payment };
-        if let Some(day) = first_use.filter(|_| !is_declared) {
+        if !is_declared && let Some(day) = first_use {
             self.declare(out, &account.account, account.asset, day);
         }
     }
