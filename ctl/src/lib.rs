@@ -26,7 +26,7 @@ use clap::error::ErrorKind;
 
 pub use crate::cli::command;
 
-use crate::cli::Verb;
+use crate::cli::BankCommand;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{Format, Out};
@@ -63,9 +63,9 @@ pub fn run() -> u8 {
             return Err(prompt::cancelled());
         }
         let mut context = Context::new(args.options.with_node_selected(&[]).await?);
-        match args.verb {
-            Verb::Shell => commands::accounts::shell::run(&mut context).await,
-            verb => cli::dispatch(&mut context, verb).await,
+        match args.command {
+            BankCommand::Shell => commands::accounts::shell::run(&mut context).await,
+            command => cli::dispatch(&mut context, command).await,
         }
     });
     // Do not wait for a blocking task that is stuck on a hung disk.
@@ -103,7 +103,8 @@ fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
 #[doc(hidden)]
 pub fn transfers(file: &[u8], flags: &[&str]) -> Option<Vec<[String; 6]>> {
     let args = payment_file::FileArgs::of(flags);
-    let mut file = payment_file::PaymentFile::read(file, &verbs::batch::SCHEMA, &args, Some("prefix")).ok()?;
+    let mut file =
+        payment_file::PaymentFile::read(file, &commands::accounts::batch::SCHEMA, &args, Some("prefix")).ok()?;
     let cells = |row: Result<payment_file::Row, Failure>| {
         let row = row.expect("it was checked");
         let id = row.id.expect("a batch has ids");

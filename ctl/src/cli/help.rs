@@ -65,18 +65,18 @@ pub fn command() -> Command {
     let command = super::command();
     let header = *command.get_styles().get_header();
     let heading = |title: &str| format!("{header}{title}:{header:#}\n");
-    let width = command.get_subcommands().map(|verb| names(verb).len()).max().unwrap_or(0);
+    let width = command.get_subcommands().map(|subcommand| names(subcommand).len()).max().unwrap_or(0);
     let literal = *command.get_styles().get_literal();
     let mut everyday = heading("Everyday commands");
     let mut all = String::new();
-    for verb in command.get_subcommands() {
-        if let Some((title, _)) = GROUPS.iter().find(|(_, first)| *first == verb.get_name()) {
+    for subcommand in command.get_subcommands() {
+        if let Some((title, _)) = GROUPS.iter().find(|(_, first)| *first == subcommand.get_name()) {
             all += &format!("\n{}", heading(title));
         }
-        let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
-        all += &format!("  {literal}{:<width$}{literal:#}  {about}\n", names(verb));
-        if EVERYDAY.contains(&verb.get_name()) {
-            everyday += &format!("  {literal}{:<width$}{literal:#}  {about}\n", verb.get_name());
+        let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
+        all += &format!("  {literal}{:<width$}{literal:#}  {about}\n", names(subcommand));
+        if EVERYDAY.contains(&subcommand.get_name()) {
+            everyday += &format!("  {literal}{:<width$}{literal:#}  {about}\n", subcommand.get_name());
         }
     }
     let options = command.clone().help_template("{options}").render_help();
@@ -91,17 +91,17 @@ pub fn command() -> Command {
         .mut_subcommands(mention_global_options)
 }
 
-fn names(verb: &Command) -> String {
-    verb.get_name_and_visible_aliases().join(", ")
+fn names(subcommand: &Command) -> String {
+    subcommand.get_name_and_visible_aliases().join(", ")
 }
 
-fn mention_global_options(verb: Command) -> Command {
+fn mention_global_options(subcommand: Command) -> Command {
     let mut after = String::new();
-    if let Some(text) = verb.get_after_help() {
+    if let Some(text) = subcommand.get_after_help() {
         after.extend(text.to_string().lines().map(fit_example));
         after.push('\n');
     }
-    verb.after_help(after + GLOBAL_OPTIONS).mut_subcommands(mention_global_options)
+    subcommand.after_help(after + GLOBAL_OPTIONS).mut_subcommands(mention_global_options)
 }
 
 /// Puts the comment above a long example, because clap would wrap it into what looks like another command.

@@ -43,7 +43,7 @@ pub struct Args {
     #[command(flatten)]
     pub options: Options,
     #[command(subcommand)]
-    pub verb: Verb,
+    pub command: BankCommand,
     /// What to ask on a terminal first.
     #[arg(skip)]
     pub question: Option<&'static str>,
@@ -54,7 +54,7 @@ pub struct Args {
 
 /// The commands. The first doc line is the summary in `--help`: at most 58 characters, to fit 80 columns.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Verb {
+pub enum BankCommand {
     /// Open an account
     Open(writes::OpenArgs),
     /// Deposit money from `world` into an account
@@ -128,7 +128,7 @@ Example:
     Hold(transfer::HoldArgs),
     /// List the open holds
     #[command(visible_alias = "pending")]
-    Holds(holds::list::PendingArgs),
+    Holds(holds::list::HoldsArgs),
     /// Capture a hold in full or in part
     #[command(visible_alias = "post")]
     Capture(holds::writes::CaptureArgs),
@@ -234,19 +234,23 @@ pub fn command() -> Command {
 }
 
 /// Runs one command. A failure mentions any injected faults that may have caused it.
-pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> {
-    let takes_local = match &verb {
-        Verb::Balance(args) => args.is_current(),
-        Verb::Accounts(args) => args.is_current(),
-        Verb::Get(_) => true,
+pub async fn dispatch(context: &mut Context, command: BankCommand) -> Result<(), Failure> {
+    let takes_local = match &command {
+        BankCommand::Balance(args) => args.is_current(),
+        BankCommand::Accounts(args) => args.is_current(),
+        BankCommand::Get(_) => true,
         _ => false,
     };
     // These examine one particular node, so a healthier node is no substitute.
-    if matches!(verb, Verb::Doctor(_) | Verb::Debug { .. } | Verb::Verify(_) | Verb::Queue) {
+    if matches!(
+        command,
+        BankCommand::Doctor(_) | BankCommand::Debug { .. } | BankCommand::Verify(_) | BankCommand::Queue
+    ) {
         context.node = context.node.regardless_of_leader();
     }
-    let is_about_installation = matches!(verb, Verb::Cluster(_) | Verb::Restore(_) | Verb::Import(_));
-    let Err(mut failure) = run(context, verb).await else { return Ok(()) };
+    let is_about_installation =
+        matches!(command, BankCommand::Cluster(_) | BankCommand::Restore(_) | BankCommand::Import(_));
+    let Err(mut failure) = run(context, command).await else { return Ok(()) };
     if takes_local && failure.next == [NO_QUORUM_HINT] {
         failure.next.push("use --local to read this node's possibly stale state".to_owned());
     }
@@ -265,73 +269,73 @@ pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> 
     Err(failure)
 }
 
-async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
-    match verb {
-        Verb::Open(args) => writes::open(context, args).await,
-        Verb::Deposit(args) => writes::deposit(context, args).await,
-        Verb::Withdraw(args) => writes::withdraw(context, args).await,
-        Verb::Transfer(args) => transfer::run(context, args).await,
-        Verb::Draw(args) => draw::draw(context, args).await,
-        Verb::Sweep(args) => draw::sweep(context, args).await,
-        Verb::Linked(args) => linked::run(context, args).await,
-        Verb::Refund(args) => refund::run(context, args).await,
-        Verb::Overdraft(args) => writes::overdraft(context, args).await,
-        Verb::Annotate(args) => writes::annotate(context, args).await,
-        Verb::Close(args) => writes::close(context, args).await,
-        Verb::Transaction(args) => transaction::run(context, args).await,
-        Verb::Freeze(args) => controls::freeze(context, args).await,
-        Verb::Unfreeze(args) => controls::unfreeze(context, args).await,
-        Verb::TimeZone(args) => time_zone::run(context, args).await,
-        Verb::Period(args) => controls::period(context, args).await,
-        Verb::Asset(args) => asset::run(context, args).await,
-        Verb::Find(args) => find::run(context, args).await,
-        Verb::Balance(args) => balance::run(context, args).await,
-        Verb::Accounts(args) => accounts::list::run(context, args).await,
-        Verb::Totals(args) => totals::totals(context, args).await,
-        Verb::Attest(args) => totals::attest(context, args).await,
-        Verb::Put(args) => writes::put(context, args).await,
-        Verb::Get(args) => get::run(context, args).await,
+async fn run(context: &mut Context, command: BankCommand) -> Result<(), Failure> {
+    match command {
+        BankCommand::Open(args) => writes::open(context, args).await,
+        BankCommand::Deposit(args) => writes::deposit(context, args).await,
+        BankCommand::Withdraw(args) => writes::withdraw(context, args).await,
+        BankCommand::Transfer(args) => transfer::run(context, args).await,
+        BankCommand::Draw(args) => draw::draw(context, args).await,
+        BankCommand::Sweep(args) => draw::sweep(context, args).await,
+        BankCommand::Linked(args) => linked::run(context, args).await,
+        BankCommand::Refund(args) => refund::run(context, args).await,
+        BankCommand::Overdraft(args) => writes::overdraft(context, args).await,
+        BankCommand::Annotate(args) => writes::annotate(context, args).await,
+        BankCommand::Close(args) => writes::close(context, args).await,
+        BankCommand::Transaction(args) => transaction::run(context, args).await,
+        BankCommand::Freeze(args) => controls::freeze(context, args).await,
+        BankCommand::Unfreeze(args) => controls::unfreeze(context, args).await,
+        BankCommand::TimeZone(args) => time_zone::run(context, args).await,
+        BankCommand::Period(args) => controls::period(context, args).await,
+        BankCommand::Asset(args) => asset::run(context, args).await,
+        BankCommand::Find(args) => find::run(context, args).await,
+        BankCommand::Balance(args) => balance::run(context, args).await,
+        BankCommand::Accounts(args) => accounts::list::run(context, args).await,
+        BankCommand::Totals(args) => totals::totals(context, args).await,
+        BankCommand::Attest(args) => totals::attest(context, args).await,
+        BankCommand::Put(args) => writes::put(context, args).await,
+        BankCommand::Get(args) => get::run(context, args).await,
         // The shell runs the other commands, so `run` in lib.rs starts it.
-        Verb::Shell => unreachable!("the shell is not dispatched"),
-        Verb::Hold(args) => transfer::run(context, args.into()).await,
-        Verb::Holds(args) => holds::list::run(context, args).await,
-        Verb::Capture(args) => holds::writes::capture(context, args).await,
-        Verb::Adjust(args) => holds::writes::adjust(context, args).await,
-        Verb::Void(args) => holds::writes::void(context, args).await,
-        Verb::Show(args) => show::run(context, args).await,
-        Verb::History(args) => history::account::run(context, args).await,
-        Verb::Turnover(args) => turnover::run(context, args).await,
-        Verb::Statement(args) => statement::run(context, args).await,
-        Verb::Block(args) => blocks::block(context, args).await,
-        Verb::Blocks(args) => blocks::blocks(context, args).await,
-        Verb::Export(args) => export::run(context, args).await,
-        Verb::Status(args) => status::run(context, args).await,
-        Verb::Cluster(args) => deployment::run(context, args).await,
-        Verb::Member(args) => member::run(context, args).await,
-        Verb::Lead(args) => lead::run(context, args).await,
-        Verb::Upgrade(args) => upgrade::run(context, args).await,
-        Verb::Queue => queue::run(context).await,
-        Verb::Watch => watch::run(context).await,
-        Verb::Doctor(args) => doctor::run(context, args).await,
-        Verb::Debug { action } => debug::run(context, action).await,
-        Verb::Verify(args) => verify::run(context, args).await,
-        Verb::Diff(args) => diff::run(context, args).await,
-        Verb::Backup(args) => backup::run(context, args).await,
-        Verb::Restore(args) => restore::run(context, args),
-        Verb::Import(args) => import::run(context, args),
-        Verb::Keys(args) => keys::run(context, args).await,
-        Verb::Checkpoint(args) => checkpoint::run(context, args).await,
-        Verb::Receipt(args) => receipt::run(context, args).await,
-        Verb::VerifyReceipt(args) => verify_receipt::run(context, args),
-        Verb::Consistency(args) => consistency::run(context, args).await,
-        Verb::VerifyConsistency(args) => verify_consistency::run(context, args),
-        Verb::Witness(args) => witness::run(context, args).await,
-        Verb::Partition(args) => faults::partition(context, args).await,
-        Verb::Link(args) => faults::link(context, args).await,
-        Verb::Dev { action } => dev::run(context, action).await,
-        Verb::Demo(args) => demo::run(context, args).await,
-        Verb::Bench(args) => bench::run(context, args).await,
-        Verb::Version => {
+        BankCommand::Shell => unreachable!("the shell is not dispatched"),
+        BankCommand::Hold(args) => transfer::run(context, args.into()).await,
+        BankCommand::Holds(args) => holds::list::run(context, args).await,
+        BankCommand::Capture(args) => holds::writes::capture(context, args).await,
+        BankCommand::Adjust(args) => holds::writes::adjust(context, args).await,
+        BankCommand::Void(args) => holds::writes::void(context, args).await,
+        BankCommand::Show(args) => show::run(context, args).await,
+        BankCommand::History(args) => history::account::run(context, args).await,
+        BankCommand::Turnover(args) => turnover::run(context, args).await,
+        BankCommand::Statement(args) => statement::run(context, args).await,
+        BankCommand::Block(args) => blocks::block(context, args).await,
+        BankCommand::Blocks(args) => blocks::blocks(context, args).await,
+        BankCommand::Export(args) => export::run(context, args).await,
+        BankCommand::Status(args) => status::run(context, args).await,
+        BankCommand::Cluster(args) => deployment::run(context, args).await,
+        BankCommand::Member(args) => member::run(context, args).await,
+        BankCommand::Lead(args) => lead::run(context, args).await,
+        BankCommand::Upgrade(args) => upgrade::run(context, args).await,
+        BankCommand::Queue => queue::run(context).await,
+        BankCommand::Watch => watch::run(context).await,
+        BankCommand::Doctor(args) => doctor::run(context, args).await,
+        BankCommand::Debug { action } => debug::run(context, action).await,
+        BankCommand::Verify(args) => verify::run(context, args).await,
+        BankCommand::Diff(args) => diff::run(context, args).await,
+        BankCommand::Backup(args) => backup::run(context, args).await,
+        BankCommand::Restore(args) => restore::run(context, args),
+        BankCommand::Import(args) => import::run(context, args),
+        BankCommand::Keys(args) => keys::run(context, args).await,
+        BankCommand::Checkpoint(args) => checkpoint::run(context, args).await,
+        BankCommand::Receipt(args) => receipt::run(context, args).await,
+        BankCommand::VerifyReceipt(args) => verify_receipt::run(context, args),
+        BankCommand::Consistency(args) => consistency::run(context, args).await,
+        BankCommand::VerifyConsistency(args) => verify_consistency::run(context, args),
+        BankCommand::Witness(args) => witness::run(context, args).await,
+        BankCommand::Partition(args) => faults::partition(context, args).await,
+        BankCommand::Link(args) => faults::link(context, args).await,
+        BankCommand::Dev { action } => dev::run(context, action).await,
+        BankCommand::Demo(args) => demo::run(context, args).await,
+        BankCommand::Bench(args) => bench::run(context, args).await,
+        BankCommand::Version => {
             let version = env!("CARGO_PKG_VERSION");
             context.out.result(serde_json::json!({ "version": version }), || format!("bankctl {version}"));
             Ok(())

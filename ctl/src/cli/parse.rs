@@ -32,7 +32,7 @@ const NOT_COMMANDS: [(&[&str], &str); 7] = [
 /// Parses a command line, including the program name.
 pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Args, Error> {
     let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
-    let is_new_name = |verb: &Command, arg: &Arg| match (verb.get_name(), arg.get_id().as_str()) {
+    let is_new_name = |subcommand: &Command, arg: &Arg| match (subcommand.get_name(), arg.get_id().as_str()) {
         (_, "prefix") | ("open", "account") | ("put", "key") => true,
         // There the key is a prefix.
         ("get", "key") => words.iter().any(|word| word == "--list"),
@@ -66,8 +66,8 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
 
 /// With `NOTE` empty, `refund p --memo $NOTE 3` refunds everything. Returns the question for a terminal.
 fn warn_of_swallowed_amount(matches: &ArgMatches, words: &[OsString]) -> Option<&'static str> {
-    let (verb, given) = matches.subcommand()?;
-    let (effect, question) = match verb {
+    let (command_name, given) = matches.subcommand()?;
+    let (effect, question) = match command_name {
         "refund" => ("refunds everything", "Refund everything?"),
         "capture" => ("captures everything", "Capture everything?"),
         "adjust" => ("leaves the amount unchanged", "Change only the expiry?"),

@@ -4,7 +4,7 @@ use clap::Command;
 use clap::error::ErrorKind;
 
 use super::help::{self, FIRST_STEPS, GROUPS};
-use super::{Verb, command};
+use super::{BankCommand, command};
 
 fn parse(line: &str) -> Result<(), String> {
     let words = std::iter::once("bankctl").chain(line.split_whitespace());
@@ -20,11 +20,12 @@ fn command_definition_is_valid() {
 }
 
 #[test]
-fn every_verb_has_an_example() {
-    for verb in command().get_subcommands().filter(|verb| !["dev", "help"].contains(&verb.get_name())) {
-        let help = verb.clone().render_long_help().to_string();
-        assert!(help.contains("Example"), "{}: {help}", verb.get_name());
-        assert!(verb.get_about().is_some(), "{}", verb.get_name());
+fn every_command_has_an_example() {
+    for subcommand in command().get_subcommands().filter(|subcommand| !["dev", "help"].contains(&subcommand.get_name()))
+    {
+        let help = subcommand.clone().render_long_help().to_string();
+        assert!(help.contains("Example"), "{}: {help}", subcommand.get_name());
+        assert!(subcommand.get_about().is_some(), "{}", subcommand.get_name());
     }
 }
 
@@ -35,9 +36,9 @@ fn help_groups_every_command_and_fits_80_columns() {
     let page = page.expect("the command reference");
     let mut groups = GROUPS.iter().peekable();
     let mut section = "";
-    for verb in command().get_subcommands() {
-        let name = verb.get_name();
-        let names = verb.get_name_and_visible_aliases();
+    for subcommand in command().get_subcommands() {
+        let name = subcommand.get_name();
+        let names = subcommand.get_name_and_visible_aliases();
         if let Some((title, _)) = groups.next_if(|(_, first)| *first == name) {
             assert!(help.contains(&format!("\n\n{title}:\n  {name} ")), "{title}: {help}");
             let (_, rest) = page.split_once(&format!("\n## {title}\n")).expect(title);
@@ -65,9 +66,9 @@ fn help_begins_with_commands_that_parse() {
 
 /// The parsed command as text, with `hold` in the form that is executed.
 fn meaning(line: &str) -> String {
-    match super::parse(std::iter::once("bankctl").chain(line.split(' '))).expect(line).verb {
-        Verb::Hold(args) => format!("{:?}", Verb::Transfer(args.into())),
-        verb => format!("{verb:?}"),
+    match super::parse(std::iter::once("bankctl").chain(line.split(' '))).expect(line).command {
+        BankCommand::Hold(args) => format!("{:?}", BankCommand::Transfer(args.into())),
+        command => format!("{command:?}"),
     }
 }
 
@@ -260,10 +261,10 @@ fn bench_arguments_are_bounded() {
     }
 }
 
-/// Returns the errors for an invalid value in each argument of `verb` and of its subcommands.
-fn invalid_value_errors(path: &[String], verb: &Command) -> Vec<String> {
+/// Returns the errors for an invalid value in each argument of `parent` and of its subcommands.
+fn invalid_value_errors(path: &[String], parent: &Command) -> Vec<String> {
     let mut errors = Vec::new();
-    for argument in verb.get_arguments().filter(|argument| argument.get_action().takes_values()) {
+    for argument in parent.get_arguments().filter(|argument| argument.get_action().takes_values()) {
         let mut words: Vec<String> = [&["bankctl".to_owned()], path].concat();
         match (argument.get_long(), argument.get_index()) {
             (Some(long), _) => words.push(format!("--{long}=?!")),
@@ -276,7 +277,7 @@ fn invalid_value_errors(path: &[String], verb: &Command) -> Vec<String> {
             errors.push(error.to_string());
         }
     }
-    for subcommand in verb.get_subcommands().filter(|verb| verb.get_name() != "help") {
+    for subcommand in parent.get_subcommands().filter(|subcommand| subcommand.get_name() != "help") {
         errors.extend(invalid_value_errors(&[path, &[subcommand.get_name().to_owned()]].concat(), subcommand));
     }
     errors

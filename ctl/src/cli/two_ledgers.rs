@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::ArgMatches;
 
-use super::{Args, Verb};
+use super::{Args, BankCommand};
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
 use crate::local::sockets;
@@ -55,7 +55,8 @@ pub fn is_write(matches: &ArgMatches) -> bool {
 
 /// Asks on a terminal. A script keeps the released choice, which is the installed ledger, and gets a warning.
 pub async fn confirm(args: &Args) -> Result<(), Failure> {
-    let uses_named_relay = matches!(args.verb, Verb::Partition(_) | Verb::Link(_)) && args.options.names_relay();
+    let uses_named_relay =
+        matches!(args.command, BankCommand::Partition(_) | BankCommand::Link(_)) && args.options.names_relay();
     if !args.is_write || args.options.names_cluster() || uses_named_relay {
         return Ok(());
     }
@@ -79,9 +80,9 @@ mod tests {
     fn every_command_with_an_id_is_known_to_write() {
         let all = command();
         let listed = [&WRITES[..], &GROUPS_OF_WRITES, &["time-zone"]].concat();
-        assert!(listed.iter().all(|name| all.get_subcommands().any(|verb| verb.get_name() == *name)));
-        for verb in all.get_subcommands().filter(|verb| !listed.contains(&verb.get_name())) {
-            assert!(verb.get_arguments().all(|arg| arg.get_long() != Some("id")), "{}", verb.get_name());
+        assert!(listed.iter().all(|name| all.get_subcommands().any(|subcommand| subcommand.get_name() == *name)));
+        for subcommand in all.get_subcommands().filter(|subcommand| !listed.contains(&subcommand.get_name())) {
+            assert!(subcommand.get_arguments().all(|arg| arg.get_long() != Some("id")), "{}", subcommand.get_name());
         }
     }
 

@@ -1,4 +1,4 @@
-//! `pending`: lists holds.
+//! `holds`: lists holds.
 
 use clap::Args;
 use raftbank_client::bodies::{HoldBody, HoldsBody};
@@ -22,13 +22,13 @@ const COLUMNS: [&str; 8] = ["id", "from", "to", "amount", "asset", "expires", "s
 /// `holds`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "Examples:\n  bankctl holds\n  bankctl holds alice\n  bankctl holds --json")]
-pub struct PendingArgs {
+pub struct HoldsArgs {
     /// Only holds from or to this account.
     #[arg(allow_hyphen_values = true)]
     account: Option<String>,
 }
 
-pub async fn run(context: &mut Context, args: PendingArgs) -> Result<(), Failure> {
+pub async fn run(context: &mut Context, args: HoldsArgs) -> Result<(), Failure> {
     let account = args.account.as_deref().map(account).transpose()?;
     let context = context.caught_up(None).await?;
     if context.out.format == Format::Table {

@@ -15,21 +15,21 @@ const SHELL_COMMANDS: [&str; 5] = ["use", "query", "help", "exit", "quit"];
 
 /// Completes the first word.
 pub struct Completion {
-    verbs: Vec<String>,
+    commands: Vec<String>,
 }
 
 impl Completion {
     pub fn new() -> Self {
-        let mut verbs: Vec<String> = cli::command()
+        let mut commands: Vec<String> = cli::command()
             .get_subcommands()
             .flat_map(clap::Command::get_name_and_visible_aliases)
             .map(str::to_owned)
-            .filter(|verb| !["shell", "dev", "demo", "help"].contains(&verb.as_str()))
+            .filter(|command| !["shell", "dev", "demo", "help"].contains(&command.as_str()))
             .chain(SHELL_COMMANDS.map(str::to_owned))
             .collect();
-        verbs.sort();
-        verbs.dedup();
-        Self { verbs }
+        commands.sort();
+        commands.dedup();
+        Self { commands }
     }
 }
 
@@ -41,7 +41,14 @@ impl Completer for Completion {
         if typed.contains(' ') {
             return Ok((at, Vec::new()));
         }
-        Ok((0, self.verbs.iter().filter(|verb| verb.starts_with(typed)).map(|verb| format!("{verb} ")).collect()))
+        Ok((
+            0,
+            self.commands
+                .iter()
+                .filter(|command| command.starts_with(typed))
+                .map(|command| format!("{command} "))
+                .collect(),
+        ))
     }
 }
 
@@ -76,9 +83,9 @@ mod tests {
 
     #[test]
     fn aliases_are_completed() {
-        let verbs = Completion::new().verbs;
+        let commands = Completion::new().commands;
         for word in ["hold", "holds", "capture", "deposit", "withdraw", "search", "refund"] {
-            assert!(verbs.iter().any(|verb| verb == word), "{word}");
+            assert!(commands.iter().any(|command| command == word), "{word}");
         }
     }
 }

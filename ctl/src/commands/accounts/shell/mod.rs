@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use self::input::Input;
-use crate::cli::{self, Args, Verb};
+use crate::cli::{self, Args, BankCommand};
 use crate::context::{Context, SPINNER_DELAY};
 use crate::failure::Failure;
 use crate::files;
@@ -103,18 +103,18 @@ enum CommandEffect {
 
 impl CommandEffect {
     /// Returns `None` if the command must wait for all earlier ones.
-    fn of(verb: &Verb) -> Option<Self> {
+    fn of(command: &BankCommand) -> Option<Self> {
         let payment = |from: &str, to: &str| {
             let [from, to] = [from, to].map(|name| (name != "world").then(|| name.to_owned()));
             Self::Payment { from, to }
         };
-        match verb {
-            Verb::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
-            Verb::Hold(args) => Some(payment(&args.from, &args.to)),
-            Verb::Deposit(args) => Some(payment("world", &args.account)),
-            Verb::Withdraw(args) => Some(payment(&args.account, "world")),
-            Verb::Balance(args) => args.is_current().then_some(Self::Query),
-            Verb::Accounts(_) | Verb::Get(_) => Some(Self::Query),
+        match command {
+            BankCommand::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
+            BankCommand::Hold(args) => Some(payment(&args.from, &args.to)),
+            BankCommand::Deposit(args) => Some(payment("world", &args.account)),
+            BankCommand::Withdraw(args) => Some(payment(&args.account, "world")),
+            BankCommand::Balance(args) => args.is_current().then_some(Self::Query),
+            BankCommand::Accounts(_) | BankCommand::Get(_) => Some(Self::Query),
             _ => None,
         }
     }
@@ -228,7 +228,7 @@ impl Shell {
     /// Executes one line. Returns false to exit.
     async fn execute(&mut self, context: &Context, text: &str) -> bool {
         let out = context.out;
-        let Args { options, verb, question, .. } = match self.read(text) {
+        let Args { options, command, question, .. } = match self.read(text) {
             Ok(ParsedLine::Empty) => return true,
             Ok(ParsedLine::Exit) => return false,
             Ok(ParsedLine::Help) => {
@@ -242,9 +242,10 @@ impl Shell {
             }
             Err(LineError::Arguments(error)) => {
                 self.begin(text, CommandEffect::Local, async move {
-                    match out.is_json() && error.use_stderr() {
-                        true => out.failure(&Failure::from_clap(&error)),
-                        false => out.usage(&error),
+                    if out.is_json() && error.use_stderr() {
+                        out.failure(&Failure::from_clap(&error));
+                    } else {
+                        out.usage(&error);
                     }
                 });
                 return true;
@@ -257,18 +258,18 @@ impl Shell {
                 return true;
             }
         };
-        let Some(effect) = CommandEffect::of(&verb) else {
+        let Some(effect) = CommandEffect::of(&command) else {
             self.wait_for(&context, |_| true).await;
             if question.is_some_and(|question| crate::prompt::is_declined(question, false)) {
                 out.failure(&crate::prompt::cancelled());
-            } else if let Err(failure) = cli::dispatch(&mut context, verb).await {
+            } else if let Err(failure) = cli::dispatch(&mut context, command).await {
                 out.failure(&failure);
             }
             return true;
         };
         self.wait_for(&context, |before| !effect.commutes_with(before)).await;
         self.begin(text, effect, async move {
-            if let Err(failure) = cli::dispatch(&mut context, verb).await {
+            if let Err(failure) = cli::dispatch(&mut context, command).await {
                 out.failure(&failure);
             }
         });
@@ -309,10 +310,12 @@ impl Shell {
             return Err(LineError::Usage(Failure { next: Vec::from_iter(cli::advice(words[0])), ..failure }));
         }
         let args = self.parse(words)?;
-        match args.verb {
-            Verb::Shell | Verb::Cluster(_) | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
-                usage("this command is not available in the shell".to_owned())
-            }
+        match args.command {
+            BankCommand::Shell
+            | BankCommand::Cluster(_)
+            | BankCommand::Dev { .. }
+            | BankCommand::Bench(_)
+            | BankCommand::Demo(_) => usage("this command is not available in the shell".to_owned()),
             _ => Ok(ParsedLine::Command(Box::new(args))),
         }
     }
@@ -418,7 +421,7 @@ mod tests {
 
     fn effect(line: &str) -> Option<CommandEffect> {
         let words = std::iter::once("bankctl").chain(line.split_whitespace());
-        CommandEffect::of(&cli::parse(words).expect(line).verb)
+        CommandEffect::of(&cli::parse(words).expect(line).command)
     }
 
     #[test]
