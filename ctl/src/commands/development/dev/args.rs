@@ -8,9 +8,8 @@ use clap::{Args, Subcommand};
 use raftbank_client::money;
 use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 
-use super::cluster::Options;
-use super::genesis::{Accounts, GenesisOptions};
 use super::messages::Pair;
+use super::options::{Accounts, GenesisOptions, Options};
 use crate::args::{asset_definition, duration, number};
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;

@@ -1,6 +1,5 @@
 //! Starts and stops a development cluster. Used by `dev up` and `demo`.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,11 +9,12 @@ use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
+use super::add::{self, NewNode};
 use super::gateway::{self, Gateway};
-use super::genesis::{self, GenesisOptions};
 use super::layout::{HTTP, Layout};
+use super::options::Options;
 use super::supervisor::Supervisor;
-use super::{add, control, migrate, process};
+use super::{control, control_server, genesis, migrate, process};
 use crate::failure::Failure;
 use crate::local::command::binary;
 use crate::local::paths::CONTROL_SOCKET;
@@ -26,30 +26,6 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long each request may take while members join a migrated cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Settings of a development cluster.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// Default: 3 for a new cluster, otherwise its existing nodes.
-    pub nodes: Option<u8>,
-    /// Default: 2 for a new cluster, otherwise as many as in the previous run.
-    pub relays: Option<u8>,
-    pub genesis: GenesisOptions,
-    /// Run the gateway (HTTP API and web UI).
-    pub http: bool,
-    /// The gateway's address. Default: loopback, on the previous port if that is free.
-    pub listen: Option<SocketAddr>,
-    /// The secret of the gateway's token. Default: the previous one, or else a random one.
-    pub token: Option<String>,
-    /// The user starts each process, so the web UI cannot kill or start nodes.
-    pub is_manual: bool,
-    /// Restart a process that dies, as systemd would.
-    pub restart: bool,
-    /// Use timers that tolerate message delays of several seconds.
-    pub slow: bool,
-    /// Migrate a cluster of format 3 instead of refusing it.
-    pub migrate: bool,
-}
 
 /// A running development cluster.
 #[derive(Debug)]
@@ -71,12 +47,14 @@ impl Cluster {
         let relay = binary("raftbank-relayd")?;
         let mut layout = Layout::prepare(dir, options.nodes, options.relays)?;
         let control = layout.dir.join(CONTROL_SOCKET);
-        if control::send(&control, "hello").await.is_ok() {
+        if control::is_listening(&layout.dir).await {
             let message = format!("another `bankctl dev up` is already running in {}", layout.dir.display());
             return Err(Failure::usage("in_use", message).hint("stop it first, or use another --dir"));
         }
         // A `dev up` that was killed leaves its socket behind. Without one, these are the user's own processes.
-        if let Some(pid) = process::running(&layout).first().filter(|_| !control.exists()) {
+        if let Some(pid) = process::running(&layout).first()
+            && !control.exists()
+        {
             let message = format!("the cluster in {} is running: process {pid} was started by hand", dir.display());
             return Err(
                 Failure::usage("in_use", message).hint("stop each of its processes first, or use another --dir")
@@ -113,7 +91,7 @@ impl Cluster {
         let joined = async {
             cluster.wait_until_ready().await;
             for node in &missing {
-                add::run(&layout.dir, node, true, None, JOIN_TIMEOUT, None).await?;
+                add::run(&layout.dir, NewNode { node, votes: true, from: None }, None, JOIN_TIMEOUT).await?;
             }
             Ok(())
         };
@@ -139,7 +117,7 @@ impl Cluster {
         let listener = UnixListener::bind(&control)
             .map_err(|error| Failure::internal(format!("{}: {error}", control.display())))?;
         let supervisor = Supervisor::start(layout, daemon.to_owned(), relay.to_owned(), http, restart)?;
-        let control = tokio::spawn(control::serve(listener, supervisor.clone()));
+        let control = tokio::spawn(control_server::serve(listener, supervisor.clone()));
         Ok(Self { supervisor, control })
     }
 
@@ -149,7 +127,7 @@ impl Cluster {
 
     /// The gateway, if it is running.
     pub fn http(&self) -> Option<&Gateway> {
-        self.supervisor.http().filter(|_| self.pid(HTTP).is_some())
+        if self.pid(HTTP).is_some() { self.supervisor.http() } else { None }
     }
 
     /// The pid of a node or relay, if it is running.

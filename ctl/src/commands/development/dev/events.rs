@@ -12,7 +12,6 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::{control, layout};
-use crate::local::paths::CONTROL_SOCKET;
 use crate::output::note;
 
 /// Capacity of the queue of events waiting to be printed.
@@ -44,7 +43,7 @@ pub fn subscribe(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
 
 /// Whether `dev up` runs in this directory, or some node that was started by hand.
 pub async fn is_running(dir: &Path) -> bool {
-    if control::send(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
+    if control::is_listening(dir).await {
         return true;
     }
     let sockets: Vec<_> = layout::nodes_of(dir).into_values().collect();

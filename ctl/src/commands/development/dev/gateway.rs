@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use raftbank_ledger::LEVEL_SETTINGS;
 use serde_json::{Value, json};
 
-use super::cluster::Options;
 use super::layout::{self, HTTP, Layout};
+use super::options::Options;
 use super::port::Port;
 use super::{health, process};
 use crate::failure::Failure;

@@ -3,28 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use raftbank_ledger::{Account, Asset, Day, Engine, Genesis, LEVEL_MAX, LEVEL_MIN};
+use raftbank_ledger::{Account, Asset, Day, Genesis, LEVEL_MAX, LEVEL_MIN};
 use raftbank_os::time::now_ms;
 
 use super::layout::{Layout, write};
+use super::options::GenesisOptions;
 use super::process::run;
 use crate::failure::Failure;
 use crate::local;
-
-/// Initial accounts: the balance of each, and its asset code unless it uses the first asset.
-pub type Accounts = BTreeMap<Account, (String, Option<String>)>;
-
-/// The settings of a new ledger. Those that are set must match an existing cluster.
-#[derive(Clone, Debug, Default)]
-pub struct GenesisOptions {
-    pub assets: Vec<Asset>,
-    pub accounts: Accounts,
-    pub time_zone: Option<String>,
-    /// Default: Raft.
-    pub engine: Option<Engine>,
-    /// The initial feature level. Default: the latest.
-    pub level: Option<u32>,
-}
 
 /// Creates whichever of the keys, the genesis file and the data directories are missing.
 pub async fn init(daemon: &Path, layout: &Layout, options: &GenesisOptions) -> Result<(), Failure> {

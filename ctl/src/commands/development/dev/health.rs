@@ -16,7 +16,6 @@ use tokio::time::timeout;
 use super::{control, layout};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::paths::CONTROL_SOCKET;
 
 const RESPONSE_BYTES_MAX: u64 = 16 << 10;
 
@@ -32,7 +31,9 @@ pub async fn run(context: &Context, dir: &Path) -> Result<(), Failure> {
 
 async fn check(dir: &Path, limit: Duration) -> Result<(), String> {
     // Otherwise `cluster.json` is stale, and another program may have the port.
-    control::send(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| control::not_running(dir).message)?;
+    if !control::is_listening(dir).await {
+        return Err(control::not_running(dir).message);
+    }
     let sockets: Vec<PathBuf> = layout::nodes_of(dir).into_values().collect();
     if sockets.is_empty() {
         return Err(format!("{} has no readable cluster.json", dir.display()));

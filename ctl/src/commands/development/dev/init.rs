@@ -6,8 +6,9 @@ use std::path::Path;
 use raftbank_frontend::words::counted;
 use serde_json::json;
 
-use super::cluster::{Cluster, Options};
+use super::cluster::Cluster;
 use super::layout::HTTP;
+use super::options::Options;
 use super::{quoted, socket_flag};
 use crate::caveats;
 use crate::context::Context;
@@ -23,7 +24,9 @@ pub async fn run(context: &Context, dir: &Path, options: Options) -> Result<(), 
 
     let mut processes: Vec<_> = layout.relays().into_iter().map(|name| ("raftbank-relayd", name)).collect();
     processes.extend(layout.nodes.iter().map(|name| ("raftbankd", name.clone())));
-    processes.extend(http.as_ref().map(|_| ("raftbank-httpd", HTTP.to_owned())));
+    if http.is_some() {
+        processes.push(("raftbank-httpd", HTTP.to_owned()));
+    }
     let mut commands = Vec::new();
     for (program, name) in &processes {
         // Absolute paths work in a new terminal, whatever its directory and PATH.

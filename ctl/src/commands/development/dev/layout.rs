@@ -11,7 +11,7 @@ use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
 use serde_json::{Value, json};
 
-use super::cluster::Options;
+use super::options::Options;
 use super::port::Port;
 use crate::failure::Failure;
 use crate::local;
@@ -125,20 +125,22 @@ impl Layout {
             write_toml(&self.config(name), &json!({ "relay": relay }))?;
         }
         // Sized for message delays of up to 5 s each way, so a round trip of up to 10 s.
-        let timers = match options.slow {
-            true => {
-                json!({ "tick_ms": 50, "heartbeat_ms": 2_000, "election_min_ms": 10_000, "election_max_ms": 20_000 })
-            }
-            false => json!({}),
+        let timers = if options.slow {
+            json!({ "tick_ms": 50, "heartbeat_ms": 2_000, "election_min_ms": 10_000, "election_max_ms": 20_000 })
+        } else {
+            json!({})
         };
-        self.nodes.iter().try_for_each(|id| self.write_node_config(id, &timers, options.is_manual))
+        for id in &self.nodes {
+            self.write_node_config(id, &timers, options.is_manual)?;
+        }
+        Ok(())
     }
 
     fn write_node_config(&self, id: &str, timers: &Value, is_manual: bool) -> Result<(), Failure> {
         let addresses: Vec<String> = self.ports.iter().map(|port| port.address.to_string()).collect();
         let node = json!({
-            "id": id, "data_dir": self.data_dir(id), "genesis": self.dir.join("genesis.toml"), "socket": self.socket(id),
-            "key": self.dir.join(format!("{id}.key")),
+            "id": id, "data_dir": self.data_dir(id), "genesis": self.dir.join("genesis.toml"),
+            "socket": self.socket(id), "key": self.dir.join(format!("{id}.key")),
         });
         let relay = json!({ "addresses": addresses, "secret": self.dir.join("relay.secret") });
         let mut config = json!({ "node": node, "relay": relay, "timers": timers });
@@ -171,7 +173,10 @@ impl Layout {
         let is_known = |name: &String| relays.contains(name) || self.nodes.contains(name) || name == HTTP;
         let added = pids.keys().filter(|name| !is_known(name));
         let nodes: Vec<Value> = self.nodes.iter().chain(added).map(node).collect();
-        let relay = |(name, port): (&String, &Port)| json!({ "pid": pid(name), "socket": self.socket(name), "address": port.address });
+        let relay = |(name, port): (&String, &Port)| {
+            let socket = self.socket(name);
+            json!({ "pid": pid(name), "socket": socket, "address": port.address })
+        };
         let relays: Vec<Value> = relays.iter().zip(&self.ports).map(relay).collect();
         let mut cluster = json!({ "relay": relays[0], "relays": relays, "nodes": nodes });
         if let Some(http) = http {
@@ -272,7 +277,7 @@ mod tests {
     use tokio::net::TcpSocket;
 
     use super::{Layout, Port};
-    use crate::commands::development::dev::genesis::{Accounts, GenesisOptions};
+    use crate::commands::development::dev::options::{Accounts, GenesisOptions};
 
     #[test]
     fn existing_directory_is_resumed_with_its_members() {

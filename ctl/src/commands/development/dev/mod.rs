@@ -5,6 +5,7 @@ pub mod advice;
 mod args;
 mod cluster;
 mod control;
+mod control_server;
 mod down;
 mod events;
 mod gateway;
@@ -14,6 +15,7 @@ mod init;
 mod layout;
 mod messages;
 mod migrate;
+mod options;
 mod port;
 mod process;
 mod supervisor;
@@ -25,10 +27,11 @@ use raftbank_frontend::words::counted;
 use tokio::time::sleep;
 
 pub use self::args::DevAction;
-pub use self::cluster::{Cluster, Options};
+pub use self::cluster::Cluster;
 pub use self::layout::RELAY;
+pub use self::options::{GenesisOptions, Options};
 
-pub use self::genesis::GenesisOptions;
+use self::add::NewNode;
 use self::messages::MessageFilter;
 use crate::caveats;
 use crate::context::Context;
@@ -47,7 +50,8 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
         DevAction::Health { dir } => health::run(context, &dir).await,
         DevAction::Add { node, learner, from, dir } => {
             let from = from.as_deref().map(|from| (from, context.out));
-            add::run(&dir, &node, !learner, context.by.as_deref(), context.timeout, from).await
+            let new = NewNode { node: &node, votes: !learner, from };
+            add::run(&dir, new, context.by.as_deref(), context.timeout).await
         }
         DevAction::Kill { node, dir } => {
             control::command(&dir, &format!("kill {node}"), context.timeout).await?;
@@ -82,41 +86,37 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     ));
     let socket = socket_flag(layout);
     let leaders = tokio::spawn(events::report_leaders(layout.dir.clone()));
-    let result = {
-        let served = async {
-            let node = cluster.wait_until_ready().await;
-            cluster.wait_for_gateway(&node.status.cluster_id).await.map(|()| node.engine)
-        };
-        tokio::pin!(served);
-        let mut waiting = true;
-        loop {
-            tokio::select! {
-                            biased;
-                            () = stop.received() => break Ok(()),
-                            served = &mut served, if waiting => {
-                                waiting = false;
-                                match served {
-                                    Ok(engine) => {
-            if let Some(engine) = &engine {
-            note(&format!("consensus engine: {engine}"));
+    let result = tokio::select! {
+        biased;
+        () = stop.received() => Ok(()),
+        ready = announce_when_ready(&cluster, &socket, has_own_token) => match ready {
+            Ok(()) => {
+                stop.received().await;
+                Ok(())
             }
-            },
-                                    Err(failure) => break Err(failure),
-                                }
-                                line("ready");
-                                note(&format!("try: bankctl {socket}status"));
-                                if let Some(http) = cluster.http() {
-                                    let token = if has_own_token { "your token" } else { http.token.as_str() };
-                                    note(&format!("see: {}\n     log in with {token}", http.url()));
-                                }
-                            }
-                        }
-        }
+            Err(failure) => Err(failure),
+        },
     };
     leaders.abort();
     note("stopping");
     cluster.stop().await;
     result
+}
+
+/// Waits until the nodes and the gateway serve the ledger, and then tells the user how to reach them.
+async fn announce_when_ready(cluster: &Cluster, socket_flag: &str, has_own_token: bool) -> Result<(), Failure> {
+    let node = cluster.wait_until_ready().await;
+    cluster.wait_for_gateway(&node.status.cluster_id).await?;
+    if let Some(engine) = &node.engine {
+        note(&format!("consensus engine: {engine}"));
+    }
+    line("ready");
+    note(&format!("try: bankctl {socket_flag}status"));
+    if let Some(http) = cluster.http() {
+        let token = if has_own_token { "your token" } else { http.token.as_str() };
+        note(&format!("see: {}\n     log in with {token}", http.url()));
+    }
+    Ok(())
 }
 
 /// The flag that points `bankctl` at this cluster, with a space after it. It is empty if `bankctl` finds the cluster.

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use super::control;
 use super::gateway::Gateway;
 use super::layout::{HTTP, Layout};
 use super::process::{spawn, terminate};
@@ -19,8 +20,6 @@ use crate::failure::Failure;
 use crate::local::paths::NodePaths;
 use crate::output::note;
 
-/// Part of the control protocol: `dev add` of every released version looks for these words in the response.
-pub const ALREADY_RUNNING: &str = "runs already";
 /// The equivalent of systemd's `RestartSec=`.
 const RESTART_DELAY: Duration = Duration::from_millis(200);
 /// Grace period between SIGTERM and SIGKILL.
@@ -66,7 +65,9 @@ impl Supervisor {
         restart: bool,
     ) -> Result<Self, Failure> {
         let mut names: Vec<String> = layout.relays().into_iter().chain(layout.nodes.clone()).collect();
-        names.extend(http.iter().map(|_| HTTP.to_owned()));
+        if http.is_some() {
+            names.push(HTTP.to_owned());
+        }
         let supervisor = Self {
             shared: Arc::new(Shared {
                 layout,
@@ -142,7 +143,7 @@ impl Supervisor {
             return Err(format!("unknown process {name}; the processes are {names}"));
         };
         match slot.pid {
-            Some(pid) if runs => return Err(format!("{name} {ALREADY_RUNNING} (pid {pid})")),
+            Some(pid) if runs => return Err(control::already_running(name, pid)),
             None if !runs && !*slot.desired.borrow() => return Err(format!("{name} is already down")),
             _ => {}
         }
