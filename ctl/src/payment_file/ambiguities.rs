@@ -54,7 +54,9 @@ impl Ambiguities {
         let mut lines = Vec::new();
         for Group { hint, shown, count } in &self.0 {
             lines.extend(shown.iter().map(|row| format!("warning: {row}")));
-            lines.extend((*count > shown.len()).then(|| format!("warning: {count} rows in total have this ambiguity")));
+            if *count > shown.len() {
+                lines.push(format!("warning: {count} rows in total have this ambiguity"));
+            }
             lines.push(format!("  next: {hint}"));
         }
         lines.join("\n")

@@ -24,9 +24,10 @@ pub fn split_unit(text: &str) -> (&str, &str) {
     let is_other = |c: char| !c.is_ascii_digit();
     let tail = text.trim_start_matches(is_other);
     let head = text.trim_end_matches(is_other);
-    let (number, unit) = match tail.len() < text.len() {
-        true => (tail, text[..text.len() - tail.len()].trim()),
-        false => (head, text[head.len()..].trim()),
+    let (number, unit) = if tail.len() < text.len() {
+        (tail, text[..text.len() - tail.len()].trim())
+    } else {
+        (head, text[head.len()..].trim())
     };
     let is_unit = !unit.is_empty() && (currency::is_currency(unit) || Asset::new(unit, 0).is_ok());
     if is_unit { (number, unit) } else { (text, "") }
@@ -97,9 +98,10 @@ fn is_negative(text: &str) -> bool {
     let signs = ['-', '\u{2212}', '\u{2013}'];
     let is_dash_for_cents =
         signs.iter().any(|sign| [".", ","].iter().any(|mark| text.contains(&format!("{mark}{sign}"))));
-    let unsigned = match text.contains('(') && text.contains(')') {
-        true => text.replacen(['(', ')'], "", 2),
-        false => text.replacen(signs, "", 1),
+    let unsigned = if text.contains('(') && text.contains(')') {
+        text.replacen(['(', ')'], "", 2)
+    } else {
+        text.replacen(signs, "", 1)
     };
     let is_inside = text.split(signs).filter(|part| part.contains(|c: char| c.is_ascii_digit())).count() > 1;
     unsigned != text && !is_inside && !is_dash_for_cents && is_number(unsigned.trim())

@@ -72,7 +72,7 @@ pub fn mentioned(text: &str) -> impl Iterator<Item = &str> {
 /// The currency that a cell gives for its row: `USD` or `amount in SEK`, but not `was 108 USD`.
 pub fn declared(text: &str) -> Option<&str> {
     let may_declare = text.len() == 3 || text.starts_with("in ") || text.contains(" in ");
-    (may_declare && !text.contains(|c: char| c.is_ascii_digit())).then(|| mentioned(text).last()).flatten()
+    if may_declare && !text.contains(|c: char| c.is_ascii_digit()) { mentioned(text).last() } else { None }
 }
 
 /// A currency in any spelling, including those that name no asset exactly: `kr`, `US$`, `₺`.

@@ -45,9 +45,10 @@ fn choose(text: &str, orders: &[DateOrder], is_possible: fn(Day) -> bool) -> Res
     let mut days: Vec<(DateOrder, Day)> =
         orders.iter().filter_map(|order| Some((*order, day(text, *order)?))).collect();
     // If every reading is impossible, the first one provides the error.
-    match days.iter().any(|(_, day)| is_possible(*day)) {
-        true => days.retain(|(_, day)| is_possible(*day)),
-        false => days.truncate(1),
+    if days.iter().any(|(_, day)| is_possible(*day)) {
+        days.retain(|(_, day)| is_possible(*day));
+    } else {
+        days.truncate(1);
     }
     days.dedup_by_key(|(_, day)| *day);
     match days[..] {
@@ -127,8 +128,9 @@ fn day(text: &str, order: DateOrder) -> Option<Day> {
         DateOrder::Mdy => (c, a, b),
         DateOrder::Ymd => return None,
     };
-    let number =
-        |text: &str, digits_max| text.parse::<u32>().ok().filter(|_| is_digits(text) && text.len() <= digits_max);
+    let number = |text: &str, digits_max| {
+        if is_digits(text) && text.len() <= digits_max { text.parse::<u32>().ok() } else { None }
+    };
     let year = match (year.len(), number(year, 4)?) {
         // The pivot of POSIX strptime.
         (2, year @ 69..) => 1900 + year,

@@ -14,6 +14,9 @@ pub const PAYEES: &str =
 pub fn columns(headings: &[&str], is_payout: bool) -> Vec<Column> {
     let mut columns: Vec<_> =
         headings.iter().map(|text| Column::from_str(text, true).unwrap_or(Column::Skip)).collect();
+    if !is_payout {
+        return columns;
+    }
     let [has_payer, has_payee] = [Column::From, Column::To].map(|column| columns.contains(&column));
     let is = |text: &str, stems, suffixes: &str| {
         let text = text.to_lowercase().replace(['_', '-'], " ");
@@ -23,7 +26,7 @@ pub fn columns(headings: &[&str], is_payout: bool) -> Vec<Column> {
     let long = " account id| account number| account no";
     // A long heading yields to a short one, but not to a bare `account`, which may be either party.
     let suffixes = if headings.iter().any(|text| is(text, PAYEES, short)) { short } else { long };
-    for (text, column) in headings.iter().zip(&mut columns).filter(|_| is_payout) {
+    for (text, column) in headings.iter().zip(&mut columns) {
         if !has_payer && is(text, PAYERS, short) {
             *column = Column::From;
         } else if !has_payee && (is(text, PAYEES, suffixes) || is(text, "account", short)) {
@@ -38,7 +41,9 @@ pub fn words(heading: &str) -> String {
     let mut text = String::new();
     let mut last = ' ';
     for c in heading.chars() {
-        text.extend((last.is_lowercase() && c.is_uppercase()).then_some(' '));
+        if last.is_lowercase() && c.is_uppercase() {
+            text.push(' ');
+        }
         text.extend(if c.is_alphabetic() { c } else { ' ' }.to_lowercase());
         last = c;
     }

@@ -7,8 +7,8 @@ use super::ambiguities::Ambiguities;
 use super::amount::{is_digits, is_number, same_value, split_unit};
 use super::heading::{self, is_among, mentions};
 use super::layout::Layout;
+use super::lookup::Parties;
 use super::options::Column;
-use super::pricing::Parties;
 use super::records::CsvRecord;
 use super::{at_line, currency, quoted};
 use crate::failure::Failure;
@@ -51,6 +51,15 @@ struct IgnoredColumn {
     values: Vec<(String, u64)>,
 }
 
+/// A currency in an ignored cell that may differ from the asset of the row.
+struct OtherCurrency<'a> {
+    text: &'a str,
+    /// The whole cell is a currency or an asset, like most of its column.
+    is_code: bool,
+    /// It is known to differ from the asset, and is not just an ordinary word that looks like a currency.
+    is_certain: bool,
+}
+
 impl Ignored {
     pub fn new(layout: &Layout) -> Self {
         Self(layout.ignored.iter().map(|(at, heading)| IgnoredColumn::new(*at, heading)).collect())
@@ -83,54 +92,67 @@ impl Ignored {
 
     /// Refuses a file whose rows go in both directions, or against their columns.
     pub fn check_marks(&self, layout: &Layout, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
-        self.0.iter().try_for_each(|column| column.check_marks(layout, ambiguities))
+        for column in &self.0 {
+            column.check_marks(layout, ambiguities)?;
+        }
+        Ok(())
     }
 
-    /// Refuses a row that names a currency other than `asset`, unless that belongs to another amount.
+    /// Refuses a row that names a currency other than its asset. If that may be no currency, or may belong to another
+    /// amount, the row is only noted as ambiguous.
     pub fn check_currencies(
         &self,
         record: &CsvRecord,
         layout: &Layout,
-        Parties { assets, asset, .. }: Parties<'_>,
+        parties: Parties<'_>,
         ambiguities: &mut Ambiguities,
     ) -> Result<(), Failure> {
-        let amount = layout.value(record, Column::Amount);
-        let is_stated = layout.stated_currencies(record).next().is_some();
+        let asset = parties.asset;
         // Whole units may stand for any currency.
-        for column in self.0.iter().take_while(|column| column.at < record.cells.len() && !asset.is_none()) {
-            let cell = record.value(column.at);
-            let is_code = column.is_code(cell, assets);
-            let named = if is_code { Some(cell) } else { column.currency(cell, amount) };
-            let Some(text) = named.filter(|text| !currency::denotes(text, asset)) else { continue };
-            let is_asset = assets.get(text).is_some();
-            let agrees = if is_asset { Some(false) } else { currency::agrees(text, asset) };
-            if agrees == Some(true) {
-                continue;
-            }
-            let is_its_amount = |other: &IgnoredColumn| {
-                let number = record.value(other.at).trim_start_matches('-');
-                other.has_amount_title
-                    && other.qualifier == column.qualifier
-                    && is_number(number)
-                    && !same_value(number, amount)
-            };
-            let is_of_other_amount = match column.qualifier {
-                Some(word) => is_stated || word == "fee" || self.0.iter().any(is_its_amount),
-                None => is_stated && !is_code,
-            };
-            let is_word = currency::is_also_a_word(text) && column.unmistakable == 0 && !column.has_currency_title;
+        if asset.is_none() {
+            return Ok(());
+        }
+        let amount = layout.value(record, Column::Amount);
+        for column in self.0.iter().take_while(|column| column.at < record.cells.len()) {
+            let Some(other) = column.other_currency(record.value(column.at), amount, parties) else { continue };
             let message = || {
                 let name = layout.column_name(column.at);
-                let text = quoted(text);
+                let text = quoted(other.text);
                 format!("the row would be paid in {asset}, but the ignored column {name} has {text}")
             };
-            if agrees.is_some() && !is_of_other_amount && (is_asset || !is_word) {
+            if other.is_certain && !self.is_of_other_amount(column, &other, record, layout) {
                 let hint = format!("if the amounts are in {asset}: {}", layout.flag_with(column.at, Column::Skip));
                 return Err(Failure::usage("asset_mismatch", message()).hint(hint));
             }
             ambiguities.note(DOUBT_HINT, record.line, message);
         }
         Ok(())
+    }
+
+    /// Whether the currency in `column` may belong to something other than the payment, such as a fee or an invoice.
+    fn is_of_other_amount(
+        &self,
+        column: &IgnoredColumn,
+        currency: &OtherCurrency<'_>,
+        record: &CsvRecord,
+        layout: &Layout,
+    ) -> bool {
+        let states_own_currency = layout.stated_currencies(record).next().is_some();
+        match column.qualifier {
+            None => states_own_currency && !currency.is_code,
+            Some("fee") => true,
+            Some(qualifier) => {
+                states_own_currency || self.has_other_amount(qualifier, record, layout.value(record, Column::Amount))
+            }
+        }
+    }
+
+    /// Whether a column such as `Invoice amount`, for the qualifier `invoice`, has a number other than `amount`.
+    fn has_other_amount(&self, qualifier: &str, record: &CsvRecord, amount: &str) -> bool {
+        self.0.iter().filter(|column| column.has_amount_title && column.qualifier == Some(qualifier)).any(|column| {
+            let number = record.value(column.at).trim_start_matches('-');
+            is_number(number) && !same_value(number, amount)
+        })
     }
 }
 
@@ -155,6 +177,25 @@ impl IgnoredColumn {
         }
     }
 
+    /// The currency that a cell of this column names, unless that is the asset of the row.
+    fn other_currency<'a>(&'a self, cell: &'a str, amount: &str, parties: Parties<'_>) -> Option<OtherCurrency<'a>> {
+        let Parties { assets, asset, .. } = parties;
+        let is_code = self.is_code(cell, assets);
+        let text = if is_code { cell } else { self.currency(cell, amount)? };
+        if currency::denotes(text, asset) {
+            return None;
+        }
+        if assets.get(text).is_some() {
+            return Some(OtherCurrency { text, is_code, is_certain: true });
+        }
+        let may_be_word = currency::is_also_a_word(text) && self.unmistakable == 0 && !self.has_currency_title;
+        match currency::agrees(text, asset) {
+            Some(true) => None,
+            Some(false) => Some(OtherCurrency { text, is_code, is_certain: !may_be_word }),
+            None => Some(OtherCurrency { text, is_code, is_certain: false }),
+        }
+    }
+
     /// The cell is a currency or an asset, like most of its column.
     fn is_code(&self, cell: &str, assets: &Assets) -> bool {
         (2 * self.currencies >= self.filled && names_currency(cell))
@@ -163,19 +204,21 @@ impl IgnoredColumn {
 
     /// The currency that any other cell gives: by its heading, by repeating the amount with a unit, or in words.
     fn currency<'a>(&'a self, cell: &'a str, amount: &str) -> Option<&'a str> {
-        // `Valuta` is also German for the value date.
-        let is_name = || match cell.contains(|c: char| c.is_ascii_digit()) {
-            true => cell.len() == 3 && is_digits(cell) && !self.has_amount_title,
-            false => {
-                (cell.contains(char::is_alphabetic) || currency::is_unit(cell))
-                    && !is_among(&cell.to_lowercase(), PLACEHOLDERS)
-            }
-        };
-        if self.has_currency_title && is_name() {
+        if self.has_currency_title && self.may_name_currency(cell) {
             return Some(cell);
         }
-        let unit = Some(split_unit(cell).1).filter(|unit| currency::is_currency(unit)).or(self.unit.as_deref());
-        unit.filter(|_| same_value(cell, amount)).or_else(|| currency::declared(cell))
+        let (_, own_unit) = split_unit(cell);
+        let unit = if currency::is_currency(own_unit) { Some(own_unit) } else { self.unit.as_deref() };
+        if unit.is_some() && same_value(cell, amount) { unit } else { currency::declared(cell) }
+    }
+
+    /// Whether a cell under a currency heading is a name, a symbol or a numeric ISO code. It may be a date instead,
+    /// because `Valuta` is also German for the value date.
+    fn may_name_currency(&self, cell: &str) -> bool {
+        if cell.contains(|c: char| c.is_ascii_digit()) {
+            return cell.len() == 3 && is_digits(cell) && !self.has_amount_title;
+        }
+        (cell.contains(char::is_alphabetic) || currency::is_unit(cell)) && !is_among(&cell.to_lowercase(), PLACEHOLDERS)
     }
 
     fn check_marks(&self, layout: &Layout, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
@@ -192,7 +235,9 @@ impl IgnoredColumn {
             is_titled || self.values.iter().all(|(value, _)| value == debit || value == credit)
         };
         for (debit, credit) in marks().filter(fits) {
-            if let Some(line) = line_of(credit).filter(|_| is_titled || line_of(debit).is_some()) {
+            if let Some(line) = line_of(credit)
+                && (is_titled || line_of(debit).is_some())
+            {
                 let message =
                     format!("the ignored column {} has debit and credit marks, and marks this row as a credit", name());
                 let hint = format!("to pay every row from `from` to `to`: {}", layout.flag_with(self.at, Column::Skip));

@@ -155,12 +155,11 @@ impl Layout {
             return Ok(());
         }
         let names: Vec<String> = self.columns.iter().take(NAMES_SHOWN).map(|column| column.name()).collect();
-        let shape = match self.is_named {
-            true => names.join(","),
-            false => {
-                let (needed, optional) = names.split_at(self.amount_at() + 1);
-                format!("{}[,{}{}", needed.join(","), optional.join("[,"), "]".repeat(optional.len()))
-            }
+        let shape = if self.is_named {
+            names.join(",")
+        } else {
+            let (needed, optional) = names.split_at(self.amount_at() + 1);
+            format!("{}[,{}{}", needed.join(","), optional.join("[,"), "]".repeat(optional.len()))
         };
         let delimiter = self.syntax.delimiter;
         let hint = match (too_wide, width) {
@@ -183,7 +182,10 @@ impl Layout {
 
     /// With `--from` and no names, a row starts with its payee, unless only a payer in front makes it a payment.
     fn guess_payer_column(&mut self, cells: &[String]) {
-        let Some(payer) = self.payer.clone().filter(|_| !self.is_named) else { return };
+        if self.is_named {
+            return;
+        }
+        let Some(payer) = self.payer.clone() else { return };
         self.columns.retain(|column| *column != Column::From);
         let fits_without = self.is_payment(cells) && cells.first().is_some_and(|first| first != payer.as_str());
         self.columns.insert(0, Column::From);
@@ -219,7 +221,9 @@ impl Layout {
             if line.chars().all(|c| c.is_whitespace() || c == '"' || DELIMITERS.contains(&c) || Some(c) == delimiter) {
                 continue;
             }
-            if let Some(declared) = sep_line(&line).filter(|_| titles.is_empty()) {
+            if titles.is_empty()
+                && let Some(declared) = sep_line(&line)
+            {
                 delimiter = delimiter.or(Some(declared));
                 continue;
             }
@@ -303,5 +307,5 @@ fn sep_line(line: &str) -> Option<char> {
     let (key, value) = line.trim_start_matches(['"', ' ']).split_once('=')?;
     let (declared, rest) = value.split_at_checked(1)?;
     let is_sep = key.eq_ignore_ascii_case("sep") && !rest.contains(char::is_alphanumeric);
-    options::delimiter(declared).ok().filter(|_| is_sep)
+    if is_sep { options::delimiter(declared).ok() } else { None }
 }

@@ -16,6 +16,7 @@ mod date;
 mod heading;
 mod ignored;
 mod layout;
+mod lookup;
 mod options;
 mod parties;
 mod preview;
@@ -173,8 +174,16 @@ impl PaymentFile {
         self.numeric_ids = numeric_ids;
         self.warnings.extend(padded.into_iter().chain(long).chain(far_ahead));
         ids.sort_unstable();
-        let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
-        if let Some((line, first)) = pairs().min().filter(|_| !self.format.args.allows(Allow::RepeatedIds)) {
+        // Each line that repeats an id, with the previous line that has this id.
+        let pairs = || {
+            ids.windows(2).filter_map(|pair| match pair {
+                [(id, earlier), (next_id, line)] if id == next_id => Some((*line, *earlier)),
+                _ => None,
+            })
+        };
+        if !self.format.args.allows(Allow::RepeatedIds)
+            && let Some((line, first)) = pairs().min()
+        {
             return Err(at_line(line, self.repeated_id(line, first)?));
         }
         self.repeats = pairs().map(|(line, _)| line).collect();
@@ -190,7 +199,7 @@ impl PaymentFile {
         let record = format.records(text)?.flatten().find(|record| record.line == line);
         let split = record.as_ref().and_then(|record| Split::of(record, format));
         // Cents repeat, and ids do not.
-        if let Some(split) = split.filter(|split| split.id_may_be_cents(conventions)) {
+        if let Some(split) = split.filter(|split| split.id_may_be_cents(conventions.split_evidence())) {
             return Ok(split.refused(&format!("as an id, its second part would repeat line {first}")));
         }
         let id = record.as_ref().and_then(|record| Source { record, format, conventions }.row().ok()?.id);

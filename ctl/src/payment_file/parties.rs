@@ -8,8 +8,8 @@ use super::amount::is_digits;
 use super::at_line;
 use super::heading::{self, PAYEES, PAYERS, is_among, mentions};
 use super::layout::{DELIMITERS, Layout};
+use super::lookup::AssetLookup;
 use super::options::Column;
-use super::pricing::AssetLookup;
 use super::records::CsvRecord;
 use crate::failure::Failure;
 
@@ -58,13 +58,18 @@ impl OtherParties {
                 || has(&[PARTIES])
                 || (layout.position(Column::From).is_none() && has(&[PAYERS, SOURCES]));
             let is_unrelated = words == "name" || has(&[UNRELATED]);
-            let Some(values) = self.values.get(at).filter(|_| is_rival && !is_unrelated) else { continue };
+            if !is_rival || is_unrelated {
+                continue;
+            }
+            let Some(values) = self.values.get(at) else { continue };
             let is_party = has(&[PAYERS, PAYEES, PARTIES]) && !has(&["name"]);
             let takes_numbers = is_party || self.has_numbered_accounts || mentions(&words, "account|source");
             let names = values.iter().filter(|(text, _)| takes_numbers || !is_digits(text));
             let found = existing(names.map(|(text, line)| (*line, text.as_str())).collect(), ledger).await?;
             // One sales channel among several may share its name with an account.
-            if let Some((line, name)) = found.iter().min().filter(|_| is_party || 2 * found.len() > values.len()) {
+            if let Some((line, name)) = found.iter().min()
+                && (is_party || 2 * found.len() > values.len())
+            {
                 let column = layout.column_name(*at);
                 let message =
                     format!("the ignored column {column} has the account {name}, which may be the payer or the payee");
@@ -81,13 +86,19 @@ impl OtherParties {
 
 /// Refuses a file with a title that is a row without its amount (`kim,`), or that names another payer (`From: kim`).
 pub async fn check_titles(layout: &Layout, ledger: &impl AssetLookup) -> Result<(), Failure> {
-    let payer = layout.payer.as_ref().map(Account::as_str).filter(|_| layout.position(Column::From).is_none());
+    let has_payer_column = layout.position(Column::From).is_some();
+    let payer = if has_payer_column { None } else { layout.payer.as_ref().map(Account::as_str) };
     let is_gap = |c: char| c == '"' || c == layout.syntax.delimiter || DELIMITERS.contains(&c);
     let mut names = Vec::new();
     for (line, title) in &layout.titles {
         let title = title.trim_matches(|c: char| is_gap(c) || c.is_whitespace());
-        names.extend(title.split(is_gap).next().filter(|_| !layout.has_header).map(|name| (*line, name.trim())));
-        if let Some((label, name)) = title.rsplit_once(|c| is_gap(c) || c == ' ').filter(|_| payer.is_some())
+        if !layout.has_header
+            && let Some(first_cell) = title.split(is_gap).next()
+        {
+            names.push((*line, first_cell.trim()));
+        }
+        if payer.is_some()
+            && let Some((label, name)) = title.rsplit_once(|c| is_gap(c) || c == ' ')
             && [PAYERS, LABELS].iter().any(|list| is_among(&heading::words(label), list))
         {
             names.push((*line, name));

@@ -7,8 +7,8 @@ use raftbank_ledger::{Account, Asset, Day, MEMO_BYTES_MAX, Money, RequestId};
 use super::ambiguities::Ambiguities;
 use super::amount::{self, Ambiguous};
 use super::layout::{Layout, PAYER_HINT};
+use super::lookup::Parties;
 use super::options::{Allow, Column, DecimalMark};
-use super::pricing::Parties;
 use super::records::{Cell, CsvRecord};
 use super::split::Split;
 use super::survey::Conventions;
@@ -53,8 +53,9 @@ impl Row {
 impl<'a> Source<'a> {
     pub fn row(self) -> Result<Row, Failure> {
         let Self { record, format, conventions } = self;
-        let check_split =
-            |decimals| Split::of(record, format).map_or(Ok(()), |split| split.check(conventions, decimals));
+        let check_split = |decimals| {
+            Split::of(record, format).map_or(Ok(()), |split| split.check(conventions.split_evidence(), decimals))
+        };
         // A split amount shifts all cells after it, whose errors would mislead.
         let row = check_split(0).and_then(|()| self.parse()).map_err(|failure| match &*failure.code {
             codes::BAD_NAME => failure,
@@ -94,20 +95,22 @@ impl<'a> Source<'a> {
     /// With `--from` and no header, `100,200,5` may also be a payment of 5 from the account 100 to this one.
     pub fn other_payee(self) -> Option<Account> {
         let may_have_payer = self.format.layout.position(Column::From).is_none() && amount::is_number(self.unnamed());
-        may_have_payer.then(|| Account::parse(self.value(Column::Amount)).ok()).flatten()
+        if may_have_payer { Account::parse(self.value(Column::Amount)).ok() } else { None }
     }
 
     /// The amount, if it depends on a decimal mark that nothing has settled.
     pub fn ambiguous(self) -> Option<Ambiguous> {
-        let delimiter = self.format.layout.syntax.delimiter;
-        self.conventions.mark.is_none().then(|| Ambiguous::of(self.value(Column::Amount), delimiter)).flatten()
+        if self.conventions.mark.is_some() {
+            return None;
+        }
+        Ambiguous::of(self.value(Column::Amount), self.format.layout.syntax.delimiter)
     }
 
     /// Refuses an amount that has more than one reading in this asset.
     pub fn check_amount(self, asset: Asset) -> Result<(), Failure> {
         let split = Split::of(self.record, self.format);
         if let Some(split) = &split {
-            split.check(self.conventions, asset.decimals().into())?;
+            split.check(self.conventions.split_evidence(), asset.decimals().into())?;
         }
         match (self.ambiguous().filter(|amount| !amount.is_plain_in(asset)), split) {
             (None, _) => Ok(()),
@@ -130,7 +133,7 @@ impl<'a> Source<'a> {
         conventions.ignored.check_currencies(record, &format.layout, parties, ambiguities)?;
         let amount = money::read(&row.number, parties.asset)?;
         if let Some(split) = Split::of(record, format) {
-            split.note_ambiguity(conventions, amount, parties.assets, ambiguities)?;
+            split.note_ambiguity(conventions.split_evidence(), amount, parties.assets, ambiguities)?;
         }
         if !format.args.allows(Allow::NumberAfterAmount)
             && let Some(readings) = shift::other_reading(record, &format.layout)
@@ -193,11 +196,11 @@ impl<'a> Source<'a> {
         let is_foreign = |code: &str| !currency::denotes(code, asset) && currency::agrees(code, asset) == Some(false);
         let titles = &self.conventions.declared;
         let memo = self.value(Column::Memo);
-        let (place, code, flag) = match (titles.last(), layout.position(Column::Memo).filter(|_| !layout.is_named)) {
+        let (place, code, flag) = match (titles.last(), layout.position(Column::Memo)) {
             (Some((line, code)), _) if titles.iter().all(|(_, code)| is_foreign(code)) => {
                 ("a title", code.as_str(), format!("--skip-lines {line}"))
             }
-            (_, Some(at)) if currency::declared(memo) == Some(memo) && is_foreign(memo) => {
+            (_, Some(at)) if !layout.is_named && currency::declared(memo) == Some(memo) && is_foreign(memo) => {
                 ("a cell without a heading", memo, layout.flag_with(at, Column::Memo))
             }
             _ => return Ok(()),

@@ -11,7 +11,10 @@ pub const HINT: &str = "put cells with a comma in quotes; if the row is right: -
 
 /// The other reading of a row whose real amount may be in the next cell.
 pub fn other_reading(record: &CsvRecord, layout: &Layout) -> Option<String> {
-    let at = layout.position(Column::Amount).filter(|_| layout.syntax.delimiter == ',')?;
+    if layout.syntax.delimiter != ',' {
+        return None;
+    }
+    let at = layout.position(Column::Amount)?;
     let [before, amount, next] = record.cells.get(at.checked_sub(1)?..at + 2)? else { return None };
     let is_free_text = |column: &Column| matches!(column, Column::Memo | Column::Skip);
     let may_hold_comma =

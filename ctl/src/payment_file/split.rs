@@ -11,7 +11,6 @@ use super::amount::{is_digits, is_number, plain, split_unit};
 use super::options::{Allow, Column, DecimalMark};
 use super::records::{Cell, CsvRecord};
 use super::shapes::Shapes;
-use super::survey::Conventions;
 use super::{RowFormat, currency, quoted};
 use crate::failure::Failure;
 
@@ -24,6 +23,14 @@ const OTHER_IDS: &str = "the other ids have another shape";
 const ASCENDING_MIN: usize = 8;
 /// The characters that follow the digits of an amount in `250.-`, `250/-` and `50-`.
 const MARKS: [char; 8] = ['.', '-', '\u{2013}', '\u{2014}', '\u{2212}', '/', '=', ':'];
+
+/// What the whole file shows about whether a row is split.
+#[derive(Clone, Copy)]
+pub(super) struct FileEvidence<'a> {
+    pub next_column: &'a NextColumn,
+    /// The decimal mark, if the file or a flag settles it.
+    pub mark: Option<DecimalMark>,
+}
 
 /// An unquoted amount and the next cell, which also read as one number.
 pub(super) struct Split<'a> {
@@ -40,35 +47,52 @@ pub(super) struct Split<'a> {
 
 impl<'a> Split<'a> {
     pub fn of(record: &'a CsvRecord, format: &'a RowFormat) -> Option<Self> {
+        if format.args.allows(Allow::NumberAfterAmount) {
+            return None;
+        }
         let at = format.layout.amount_at() + 1;
-        let amount = record.cells.get(at - 1).filter(|_| !format.args.allows(Allow::NumberAfterAmount))?;
+        let amount = record.cells.get(at - 1)?;
         let written = amount.value();
         let tail = Tail::of(record.cells.get(at)?)?;
         let column = format.layout.columns.get(at).copied().unwrap_or(Column::Skip);
         let split = Self { record, format, written, head: split_unit(written).0, tail, at, column };
-        (!amount.is_quoted && written.ends_with(split.head) && is_number(&split.number()) && split.can_shift(1))
-            .then_some(split)
+        let reads_as_one_number = !amount.is_quoted && written.ends_with(split.head) && is_number(&split.number());
+        (reads_as_one_number && split.can_shift(1)).then_some(split)
     }
 
     /// Refuses the row if there is evidence of a split for an asset with this many decimals.
-    pub fn check(&self, file: &Conventions, decimals: usize) -> Result<(), Failure> {
-        let others = &file.next_column;
-        let tail = &self.tail;
-        let looks = self.looks_like_amount(decimals);
-        let fits = self.fits(decimals);
-        let reason = others.contradicts(self).filter(|_| looks && fits);
-        if reason.is_none() && self.is_two_cells(file) {
-            return Ok(());
+    pub fn check(&self, file: FileEvidence<'_>, decimals: usize) -> Result<(), Failure> {
+        match self.evidence(file, decimals) {
+            Some(reason) => Err(self.refused(reason)),
+            None => Ok(()),
         }
-        let has_groups = self.with_further_groups().is_some() && (tail.number.len() == 3 || !others.has_short_ids());
+    }
+
+    /// Returns the strongest evidence of a split, worded as the reason for a refusal.
+    fn evidence(&self, file: FileEvidence<'_>, decimals: usize) -> Option<&'static str> {
+        let others = file.next_column;
+        let tail = &self.tail;
+        let looks_like_amount = self.looks_like_amount(decimals);
+        let fits = self.fits(decimals);
+        let from_other_ids = if looks_like_amount && fits { others.contradicts(self) } else { None };
+        if from_other_ids.is_none() && self.is_two_cells(file) {
+            return None;
+        }
+        if self.with_further_groups().is_some() && (tail.number.len() == 3 || !others.has_short_ids()) {
+            return Some(HAS_GROUP);
+        }
+        if !looks_like_amount {
+            return None;
+        }
+        if fits && let Some(reason) = self.own_evidence(file.mark).or(from_other_ids) {
+            return Some(reason);
+        }
         // This counts even if the asset cannot hold the joined amount: 0.3.0 refused these files.
-        let by_looks = match is_digits(tail.text) {
-            true => others.lacks_numbers(self),
-            false => currency::is_currency(tail.suffix).then_some(HAS_UNIT),
-        };
-        let by_value = self.own_evidence(file.mark).filter(|_| fits).or(reason);
-        let reason = has_groups.then_some(HAS_GROUP).or(by_value.or(by_looks).filter(|_| looks));
-        reason.map_or(Ok(()), |reason| Err(self.refused(reason)))
+        if is_digits(tail.text) {
+            others.lacks_numbers(self)
+        } else {
+            currency::is_currency(tail.suffix).then_some(HAS_UNIT)
+        }
     }
 
     /// The joined amount is possible in an asset with this many decimals.
@@ -80,7 +104,7 @@ impl<'a> Split<'a> {
     }
 
     /// The second cell is the row's id, but could be cents or thousands, and no other row shows that ids are so short.
-    pub fn id_may_be_cents(&self, file: &Conventions) -> bool {
+    pub fn id_may_be_cents(&self, file: FileEvidence<'_>) -> bool {
         self.column == Column::Id && is_digits(self.tail.text) && self.fits(2) && !file.next_column.has_short_ids()
     }
 
@@ -94,7 +118,7 @@ impl<'a> Split<'a> {
     /// Records the ambiguity of a row that pays `amount` as written.
     pub fn note_ambiguity(
         &self,
-        file: &Conventions,
+        file: FileEvidence<'_>,
         amount: Money,
         assets: &Assets,
         ambiguities: &mut Ambiguities,
@@ -122,7 +146,7 @@ impl<'a> Split<'a> {
     }
 
     /// The file proves its layout, and the row fits it better as written than joined.
-    fn is_two_cells(&self, file: &Conventions) -> bool {
+    fn is_two_cells(&self, file: FileEvidence<'_>) -> bool {
         let RowFormat { layout, args, .. } = self.format;
         let shapes = &file.next_column.shapes;
         if !layout.is_named || !shapes.is_table(layout.columns.len()) || !self.tail.suffix.is_empty() {
@@ -160,11 +184,14 @@ impl<'a> Split<'a> {
 
     /// The text with the cells after the tail that continue it too, as in `1,250,000`.
     fn with_further_groups(&self) -> Option<String> {
+        if !self.tail.suffix.is_empty() {
+            return None;
+        }
         let mut text = self.text();
         let mut number = self.number();
         let mut longest = None;
         let tails = self.record.cells[self.at + 1..].iter().map_while(Tail::of).take(8);
-        for (count, tail) in (2..).zip(tails).filter(|_| self.tail.suffix.is_empty()) {
+        for (count, tail) in (2..).zip(tails) {
             text.extend([self.format.layout.syntax.delimiter].into_iter().chain(tail.text.chars()));
             number.extend([self.format.layout.syntax.delimiter].into_iter().chain(tail.number.chars()));
             let is_part = tail.suffix.is_empty() || tail.has_unit;
@@ -269,8 +296,14 @@ impl NextColumn {
         let text = record.value(at);
         let number = match text.parse::<u128>() {
             Ok(number) if is_digits(text) => number,
-            _ if text.is_empty() => return self.has_blank = true,
-            _ => return self.text_width = self.text_width.max(record.cells.len()),
+            _ if text.is_empty() => {
+                self.has_blank = true;
+                return;
+            }
+            _ => {
+                self.text_width = self.text_width.max(record.cells.len());
+                return;
+            }
         };
         if self.numbers == 0 {
             self.first = number;

@@ -6,7 +6,7 @@ use super::ignored::Ignored;
 use super::options::{Allow, Column, DateOrder, DecimalMark};
 use super::parties::OtherParties;
 use super::records::CsvRecord;
-use super::split::NextColumn;
+use super::split::{FileEvidence, NextColumn};
 use super::text::Text;
 use super::{RowFormat, at_line, currency, quoted};
 use crate::failure::Failure;
@@ -75,6 +75,10 @@ pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String
 }
 
 impl Conventions {
+    pub(super) fn split_evidence(&self) -> FileEvidence<'_> {
+        FileEvidence { next_column: &self.next_column, mark: self.mark }
+    }
+
     fn note(&mut self, record: &CsvRecord, format: &RowFormat) -> Result<(), Failure> {
         let RowFormat { args, layout, .. } = format;
         self.rows += 1;

@@ -9,7 +9,7 @@ use std::io::{self, Read};
 use raftbank_api::ApiError;
 use raftbank_ledger::{Account, Asset, Assets};
 
-use super::pricing::AssetLookup;
+use super::lookup::AssetLookup;
 use super::{FileArgs, PaymentFile, Priced, Schema};
 use crate::commands::accounts::{batch, linked};
 use crate::failure::Failure;
