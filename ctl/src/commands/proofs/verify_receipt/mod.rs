@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_client::{signer, when};
-use raftbank_ledger::{Entry, Header, LineKind, MovementLeaf, MovementRecord};
+use raftbank_ledger::{Entry, Header, LineKind, MovementLeaf, MovementRecord, Outcome};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, Head, Keys, MOVEMENT_RECEIPT_BYTES_MAX, MovementReceipt, ProofError, Receipt,
     ReceiptRequest, entry_json, format3, has_proof_layout, movement_json,
 };
 use serde_json::{Value, json};
 
-use self::facts::Fact;
+use self::facts::{Fact, State};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, unproven};
@@ -77,9 +77,10 @@ pub enum Supplied {
 fn request(path: &Path) -> Result<Supplied, Failure> {
     let text = files::canonical(path, REQUEST_BYTES_MAX)?;
     let line = text.strip_suffix('\n').unwrap_or(&text);
-    let request = match format3::is_entry(line) {
-        true => format3::parse_entry(line).map(Supplied::Format3),
-        false => raftbank_proofs::parse_entry(line).map(Supplied::Current),
+    let request = if format3::is_entry(line) {
+        format3::parse_entry(line).map(Supplied::Format3)
+    } else {
+        raftbank_proofs::parse_entry(line).map(Supplied::Current)
     };
     request.map_err(|error| unproven(path, &error))
 }
@@ -91,6 +92,8 @@ pub struct Proven {
     pub sentence: String,
     /// Every proven field for text output, the state first.
     pub facts: Vec<Fact>,
+    /// What became of the request, if the proof is a receipt.
+    state: Option<State>,
     /// The fields for JSON output. Text output starts with their `summary`.
     pub fields: Value,
     /// The checkpoint that the proof rests on.
@@ -105,7 +108,15 @@ impl Proven {
     /// Creates a statement that rests on a checkpoint with these signers.
     pub fn new(sentence: String, fields: Value, head: &Head, signers: &[&str], keys: &Keys) -> Self {
         let signers = signers.iter().map(|name| (*name).to_owned()).collect();
-        Self { sentence, facts: Vec::new(), fields, head: head.clone(), signers, nodes: keys.nodes().len() }
+        Self {
+            sentence,
+            facts: Vec::new(),
+            state: None,
+            fields,
+            head: head.clone(),
+            signers,
+            nodes: keys.nodes().len(),
+        }
     }
 
     /// Adds the signers who are no longer voters, if there are any.
@@ -138,15 +149,25 @@ impl Proven {
                 raftbank_frontend::words::counted(self.nodes, "node"),
                 raftbank_proofs::origin(cluster_id)
             );
-            let Some((_, state)) = self.facts.first() else { return result };
-            let summary = self.fields["summary"].as_str().unwrap_or_default().to_owned();
-            // A refusal or force has the first line to itself: scripts look for it there.
-            let warning = (state.starts_with("refused") || state == facts::FORCED).then(|| out.red(state));
-            let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
-            let notice = self.fields["notice"].as_str().map(str::to_owned);
-            let lines = warning.into_iter().chain([summary, result]).chain(notice).chain([String::new()]);
-            lines.chain(facts).collect::<Vec<_>>().join("\n")
+            if self.facts.is_empty() { result } else { self.with_summary_and_facts(result, out) }
         });
+    }
+
+    /// The text for a receipt or a balance proof, around the `result` that every proof has.
+    fn with_summary_and_facts(&self, result: String, out: Out) -> String {
+        let mut lines = Vec::new();
+        // A refusal or force has the first line to itself: scripts look for it there.
+        if let Some(state @ (State::Refused(_) | State::Forced)) = self.state {
+            lines.push(out.red(&state.to_string()));
+        }
+        lines.push(self.fields["summary"].as_str().unwrap_or_default().to_owned());
+        lines.push(result);
+        if let Some(notice) = self.fields["notice"].as_str() {
+            lines.push(notice.to_owned());
+        }
+        lines.push(String::new());
+        lines.extend(self.facts.iter().map(|(label, text)| format!("{label:<10} {text}")));
+        lines.join("\n")
     }
 }
 
@@ -283,6 +304,7 @@ fn proven_movements(
 /// What a receipt says, apart from its place in the chain.
 struct Claim<'a> {
     result: String,
+    state: State,
     facts: Vec<Fact>,
     fields: Value,
     movements: &'a [MovementRecord],
@@ -291,7 +313,14 @@ struct Claim<'a> {
 impl<'a> Claim<'a> {
     fn of_entry(entry: &Entry, request: Value, movements: &'a [MovementRecord], time_ms: u64) -> Self {
         let fields = json!({ "request": request, "summary": summary::of_entry(entry, movements, time_ms) });
-        Self { result: describe::entry(entry), facts: facts::of_entry(entry, movements, time_ms), fields, movements }
+        let state = State::of(entry.outcome, movements);
+        Self {
+            result: describe::entry(entry),
+            state,
+            facts: facts::of_entry(entry, movements, time_ms),
+            fields,
+            movements,
+        }
     }
 
     fn of_account(leaf: &'a MovementLeaf, time_ms: u64) -> Self {
@@ -306,11 +335,12 @@ impl<'a> Claim<'a> {
         }
         let noun = if movements.len() == 1 { "movement" } else { "movements" };
         let result = format!("request {}: {} {noun} of {account}: committed", leaf.id(), movements.len());
-        Self { result, facts: facts::of_account(account, leaf, time_ms), fields, movements }
+        let state = State::of(Outcome::Committed, movements);
+        Self { result, state, facts: facts::of_account(account, leaf, time_ms), fields, movements }
     }
 
     fn proven(self, header: &Header, index: u32, head: &Head, signers: &[&str], keys: &Keys) -> Proven {
-        let Self { result, facts, mut fields, movements } = self;
+        let Self { result, state, facts, mut fields, movements } = self;
         let height = header.height;
         let time = when::local(header.time_ms);
         fields["kind"] = json!("receipt");
@@ -319,7 +349,8 @@ impl<'a> Claim<'a> {
         fields["time_ms"] = json!(header.time_ms);
         fields["movements"] = movements.iter().map(movement_json).collect();
         let sentence = format!("{result}\nplace      block {height}, request {index}, made at {time}");
-        Proven { facts, ..Proven::new(sentence, fields, head, signers, keys) }.with_signers_left(keys)
+        Proven { facts, state: Some(state), ..Proven::new(sentence, fields, head, signers, keys) }
+            .with_signers_left(keys)
     }
 }
 

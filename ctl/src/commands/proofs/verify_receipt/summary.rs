@@ -159,8 +159,10 @@ fn bulk_clause(payments: &[Flow<'_>], account: Option<&Account>) -> String {
     let changes = flows::net_changes(payments);
     let count = payments.len();
     let is_net = !flows::paying_and_paid(payments).is_empty();
-    let own = account.filter(|_| is_net).and_then(|account| changes.get_key_value(account.as_str()));
-    if let Some((name, (asset, units))) = own {
+    if is_net
+        && let Some(account) = account
+        && let Some((name, (asset, units))) = changes.get_key_value(account.as_str())
+    {
         let way = if *units > 0 { "to" } else { "from" };
         return format!("{} net paid {way} {name} in {count} movements", asset.tell(units.abs()));
     }

@@ -2,13 +2,13 @@
 
 use raftbank_ledger::{Account, LineKind, MovementLeaf, MovementRecord, Outcome};
 
-use super::{Fact, LATER_CHANGES, LATER_REFUNDS, Rows, fact, movement, readable_time, release, state, value_date};
+use super::{Fact, LATER_CHANGES, LATER_REFUNDS, Rows, State, fact, movement, readable_time, release, value_date};
 
 /// The facts of an account's leaf in a block of this time. The state comes first.
 pub fn of_account(account: &Account, leaf: &MovementLeaf, time_ms: u64) -> Vec<Fact> {
     let mut rows = Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) };
     let has = |is_wanted: fn(LineKind) -> bool| leaf.movements.iter().any(|each| is_wanted(each.kind));
-    rows.push("state", state(Outcome::Committed, &leaf.movements));
+    rows.push("state", State::of(Outcome::Committed, &leaf.movements).to_string());
     if has(LineKind::moves_money) || leaf.date().is_some() {
         rows.push("value date", value_date(leaf.date(), time_ms));
     }

@@ -3,12 +3,14 @@
 
 mod account;
 
+use std::fmt;
+
 use raftbank_api::codes;
 use raftbank_client::text::visible;
 use raftbank_client::when;
 use raftbank_ledger::{
     Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, LocalDate, MemberChange, Metadata, Money,
-    MovementRecord, Operation, Original, Outcome, Step, movements,
+    MovementRecord, Operation, Original, Outcome, Request, Step, movements,
 };
 
 pub use self::account::of_account;
@@ -18,12 +20,52 @@ use crate::output::describe;
 /// A label and its text. Neither has a line break or a control character.
 pub type Fact = (String, String);
 
-/// The state of a committed request with a forced step.
-pub const FORCED: &str = "committed: FORCED, regardless of funds and freezes";
-/// What a request is that reserves money and moves none.
+/// Describes a request that only reserves money.
 pub const ONLY_HELD: &str = "a hold, not yet a payment";
+/// The names of the operations and steps that pay. The chain keeps its own words: `credit` is a deposit, `debit` a
+/// withdrawal, `post` a capture, `pending` a hold and `reverse` a refund.
+const PAYMENTS: [&str; 6] = ["transfer", "credit", "debit", "linked", "post", "draw"];
+/// The names of the operations and steps that leave a hold open.
+const HOLDS: [&str; 3] = ["pending", "hold", "adjust"];
 const LATER_REFUNDS: &str = "whether it was refunded later";
 const LATER_CHANGES: &str = "whether a hold was later adjusted, captured, voided or expired";
+
+/// The first fact of a receipt: what became of its request.
+#[derive(Clone, Copy, Debug)]
+pub enum State {
+    Refused(Outcome),
+    /// Committed with a forced step.
+    Forced,
+    /// Committed, but it only reserves money.
+    OnlyHeld,
+    Committed,
+}
+
+impl State {
+    pub fn of(outcome: Outcome, proven: &[MovementRecord]) -> Self {
+        let moves_money = proven.iter().any(|each| each.kind.moves_money());
+        if outcome != Outcome::Committed {
+            Self::Refused(outcome)
+        } else if proven.iter().any(|each| each.is_forced) {
+            Self::Forced
+        } else if !moves_money && !flows::still_held(proven).is_empty() {
+            Self::OnlyHeld
+        } else {
+            Self::Committed
+        }
+    }
+}
+
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(outcome) => write!(f, "refused: {}", reason(*outcome)),
+            Self::Forced => f.write_str("committed: FORCED, regardless of funds and freezes"),
+            Self::OnlyHeld => write!(f, "committed: {ONLY_HELD}"),
+            Self::Committed => f.write_str("committed"),
+        }
+    }
+}
 
 fn fact(label: &str, text: impl Into<String>) -> Fact {
     (label.to_owned(), text.into())
@@ -33,81 +75,103 @@ fn fact(label: &str, text: impl Into<String>) -> Fact {
 pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<Fact> {
     let request = &entry.request;
     let operation = &request.operation;
-    let is_committed = entry.outcome == Outcome::Committed;
-    let mut rows = match is_committed {
-        true => Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) },
-        false => Rows { facts: Vec::new(), prefix: "not executed: ", executed_ms: None },
+    let mut rows = if entry.outcome == Outcome::Committed {
+        Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) }
+    } else {
+        Rows { facts: Vec::new(), prefix: "not executed: ", executed_ms: None }
     };
-    rows.push("state", state(entry.outcome, proven));
+    rows.push("state", State::of(entry.outcome, proven).to_string());
     if let Some(failure) = request.transaction().and_then(|transaction| transaction.failure.as_ref()) {
         let account = failure.account.as_ref().map(|account| format!(", account {account}")).unwrap_or_default();
         rows.push("refused at", format!("step {}{account}", failure.step));
     }
-    let kinds: Vec<&str> = match request.transaction() {
-        Some(transaction) => transaction.steps.iter().map(Step::op).collect(),
-        None => vec![request.verb()],
-    };
-    let has = |some: &[&str]| some.iter().any(|kind| kinds.contains(kind));
-    let pays = has(&["transfer", "credit", "debit", "linked", "post", "draw"]);
-    if pays || has(&["reverse"]) {
+    if does_any(request, &PAYMENTS) || does_any(request, &["reverse"]) {
         rows.push("value date", value_date(request.date, time_ms));
     }
     rows.operation(operation, &request.metadata);
     if let (Operation::Post { .. }, [MovementRecord { leg, .. }]) = (operation, proven) {
         rows.push("captured", movement(leg.amount, &leg.from, &leg.to));
     }
-    rows.facts.extend(request.limit.as_deref().map(of_limit));
-    let originals: Vec<&Original> = match operation {
-        Operation::Reverse { original, .. } => vec![original],
-        Operation::Transaction(transaction) => transaction.originals.iter().collect(),
-        _ => Vec::new(),
-    };
-    rows.facts.extend(originals.iter().flat_map(|original| of_original(original)));
+    if let Some(limit) = &request.limit {
+        rows.facts.push(of_limit(limit));
+    }
+    for original in originals(operation) {
+        rows.facts.extend(of_original(original));
+    }
     rows.push("request id", request.id.as_str());
     rows.push("author", request.by.as_ref().map_or("not recorded", |author| author.as_str()));
     rows.push("recorded", readable_time(time_ms));
-
-    let is_partial = |step: &Step| matches!(step, Step::PartialPost { .. });
-    let leaves_hold = has(&["pending", "hold", "adjust"])
-        || request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_partial));
-    let not_shown = [
-        hold_not_shown(operation).filter(|_| proven.is_empty()),
-        (is_committed && pays).then(|| LATER_REFUNDS.to_owned()),
-        (is_committed && leaves_hold).then(|| LATER_CHANGES.to_owned()),
-        has(&["attest"]).then(|| "accounts under other names, and whether reserves back these balances".to_owned()),
-        has(&["attest"]).then(|| "totals by value date: a payment counts from when it is recorded".to_owned()),
-        (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
-    ];
-    rows.facts.extend(not_shown.into_iter().flatten().map(|text| fact("not shown", text)));
+    for text in not_shown(entry, proven) {
+        rows.push("not shown", text);
+    }
     rows.facts
+}
+
+/// What a reader might take the receipt of this request to prove, although it does not.
+fn not_shown(entry: &Entry, proven: &[MovementRecord]) -> Vec<String> {
+    let request = &entry.request;
+    let mut texts = Vec::new();
+    if proven.is_empty() {
+        texts.extend(hold_not_shown(&request.operation));
+    }
+    let is_committed = entry.outcome == Outcome::Committed;
+    if is_committed && does_any(request, &PAYMENTS) {
+        texts.push(LATER_REFUNDS.to_owned());
+    }
+    if is_committed && leaves_hold(request) {
+        texts.push(LATER_CHANGES.to_owned());
+    }
+    if does_any(request, &["attest"]) {
+        texts.push("accounts under other names, and whether reserves back these balances".to_owned());
+        texts.push("totals by value date: a payment counts from when it is recorded".to_owned());
+    }
+    if !is_committed && !originals(&request.operation).is_empty() {
+        texts.push("whether the original is in the ledger as quoted".to_owned());
+    }
+    texts
+}
+
+/// Whether the request, or a step of its transaction, is recorded under one of these names.
+fn does_any(request: &Request, names: &[&str]) -> bool {
+    match request.transaction() {
+        Some(transaction) => transaction.steps.iter().any(|step| names.contains(&step.op())),
+        None => names.contains(&request.verb()),
+    }
+}
+
+fn leaves_hold(request: &Request) -> bool {
+    let is_partial = |step: &Step| matches!(step, Step::PartialPost { .. });
+    does_any(request, &HOLDS)
+        || request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_partial))
+}
+
+/// The earlier payments that a refund quotes.
+fn originals(operation: &Operation) -> Vec<&Original> {
+    match operation {
+        Operation::Reverse { original, .. } => vec![original],
+        Operation::Transaction(transaction) => transaction.originals.iter().collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// The facts of an account after a block of this time.
 pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64) -> Vec<Fact> {
-    let word = state.map_or("no such account", |state| if state.is_closed() { "closed" } else { "open" });
-    let mut facts = vec![fact("state", word), fact("account", account.as_str())];
-    facts.extend(state.map(|state| fact("balance", state.asset.tell(state.balance))));
-    let open = state.filter(|state| !state.is_closed());
-    facts.extend(open.map(|state| fact("overdraft", state.asset.show_overdraft(state.overdraft()))));
-    facts.push(fact("as of", readable_time(time_ms)));
-    facts.extend(open.map(|_| fact("not shown", "holds and freezes, which reduce what can be spent")));
-    facts.extend(
-        open.map(|_| fact("not shown", "the balance by value date: a payment counts from when it is recorded")),
-    );
-    facts
-}
-
-/// `committed`, or `refused: ` and the reason.
-fn state(outcome: Outcome, proven: &[MovementRecord]) -> String {
-    if outcome != Outcome::Committed {
-        format!("refused: {}", reason(outcome))
-    } else if proven.iter().any(|each| each.is_forced) {
-        FORCED.to_owned()
-    } else if proven.iter().any(|each| each.kind.moves_money()) || flows::still_held(proven).is_empty() {
-        "committed".to_owned()
-    } else {
-        format!("committed: {ONLY_HELD}")
+    let name = fact("account", account.as_str());
+    let as_of = fact("as of", readable_time(time_ms));
+    let Some(state) = state else { return vec![fact("state", "no such account"), name, as_of] };
+    let balance = fact("balance", state.asset.tell(state.balance));
+    if state.is_closed() {
+        return vec![fact("state", "closed"), name, balance, as_of];
     }
+    vec![
+        fact("state", "open"),
+        name,
+        balance,
+        fact("overdraft", state.asset.show_overdraft(state.overdraft())),
+        as_of,
+        fact("not shown", "holds and freezes, which reduce what can be spent"),
+        fact("not shown", "the balance by value date: a payment counts from when it is recorded"),
+    ]
 }
 
 /// A refusal in plain English.
@@ -165,8 +229,10 @@ fn of_limit(limit: &AmountLimit) -> Fact {
 }
 
 fn of_original(Original { id, date, metadata, operation }: &Original) -> Vec<Fact> {
-    let facts = Vec::from_iter(date.map(|date| fact("value date", date.to_string())));
-    let mut rows = Rows { facts, prefix: "", executed_ms: None };
+    let mut rows = Rows { facts: Vec::new(), prefix: "", executed_ms: None };
+    if let Some(date) = date {
+        rows.push("value date", date.to_string());
+    }
     rows.operation(operation, metadata);
     rows.facts.into_iter().map(|(label, text)| fact("original", format!("{id}, {label}: {text}"))).collect()
 }
@@ -196,8 +262,7 @@ impl Rows {
                 }
             }
             Operation::Reverse { original, .. } => {
-                let Original { operation: payment, .. }: &Original = original;
-                let legs = if let Operation::Linked { legs } = payment { &legs[..] } else { &[] };
+                let legs = if let Operation::Linked { legs } = &original.operation { &legs[..] } else { &[] };
                 for (number, Leg { from, to, amount, .. }) in legs.iter().enumerate().rev() {
                     self.action(&format!("leg {number}"), &format!("refund {}", movement(*amount, to, from)));
                 }
@@ -212,7 +277,9 @@ impl Rows {
                 let totals = attestation.totals.rows();
                 self.push("as of", format!("block {as_of}; a balance proof at that height shows what was counted"));
                 self.facts.extend(totals.iter().map(|total| fact("total", describe::total(total))));
-                self.facts.extend(totals.is_empty().then(|| fact("total", "no such accounts")));
+                if totals.is_empty() {
+                    self.push("total", "no such accounts");
+                }
             }
             _ => {}
         }
@@ -278,6 +345,7 @@ fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fac
         Step::Void { .. } => fact("released", release(*amount, from, to)),
         Step::Draw { .. } => fact("drawn", text),
         Step::Adjust { .. } => fact("now held", text),
+        // For a partial capture, `part` is 1 if it has left nothing held.
         Step::PartialPost { .. } if *part == 0 => fact("captured", format!("{text} (the hold stays open)")),
         Step::PartialPost { .. } => fact("captured", format!("{text} (nothing is left: the hold has ended)")),
         _ => fact("captured", text),
@@ -309,14 +377,14 @@ fn step_action(step: &Step) -> String {
 }
 
 fn action(operation: &Operation) -> String {
+    // The operations that use this have a single movement, and name its accounts without the help of a hold.
     let moved = || {
         let mut text = String::new();
         movements(operation, None, |each| text = movement(each.amount, each.from, each.to));
         text
     };
-    let named = |account: &Account, asset: &Asset| match asset.is_none() {
-        true => format!("account {account}"),
-        false => format!("account {account} in {asset}"),
+    let named = |account: &Account, asset: &Asset| {
+        if asset.is_none() { format!("account {account}") } else { format!("account {account} in {asset}") }
     };
     match operation {
         Operation::Open { account, asset, overdraft } => {
