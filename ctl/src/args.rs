@@ -146,10 +146,11 @@ pub fn pair(text: &str) -> Result<(String, String), String> {
 
 /// Parses a block height.
 pub fn height(text: &str) -> Result<u64, String> {
-    let plain = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| plain).ok_or_else(|| {
-        "expected a block height such as 120; `bankctl blocks` lists heights with their times".to_owned()
-    })
+    match text.parse() {
+        // `parse` alone would accept a plus sign.
+        Ok(height) if text.bytes().all(|byte| byte.is_ascii_digit()) => Ok(height),
+        _ => Err("expected a block height such as 120; `bankctl blocks` lists heights with their times".to_owned()),
+    }
 }
 
 /// Parses an integer in `MIN..=MAX`.

@@ -11,7 +11,7 @@ use crate::output::note;
 /// With more decimals, no account can hold a billion.
 const AMPLE_DECIMALS_MAX: u8 = 9;
 
-/// The caveats of a new ledger's assets and zone.
+/// Prints the caveats of a new ledger's assets and zone.
 pub fn of_ledger(assets: &[Asset], zone: Option<&str>) {
     for asset in assets {
         of_asset(*asset);
@@ -35,8 +35,13 @@ pub fn of_asset(asset: Asset) {
 
 /// Warns of a zone such as `Etc/GMT+9`, whose sign IANA defines as POSIX does: positive to the west.
 pub fn of_zone(zone: &str) {
-    let offset_s = zone.starts_with("Etc/GMT").then(|| utc_offset_s(zone, 0)).flatten();
-    let Some(hours) = offset_s.map(|offset_s| offset_s / 3_600).filter(|hours| *hours != 0) else { return };
+    if !zone.starts_with("Etc/GMT") {
+        return;
+    }
+    let hours = utc_offset_s(zone, 0).unwrap_or(0) / 3_600;
+    if hours == 0 {
+        return;
+    }
     let side = if hours < 0 { "behind" } else { "ahead of" };
     note(&format!(
         "warning: {zone} is UTC{hours:+03}:00, {side} UTC, because the sign in such names is inverted; prefer the name \

@@ -127,8 +127,10 @@ impl Context {
         let is_relay_named = !relay_sockets.is_empty();
         let relays = if is_relay_named { relay_sockets } else { sockets::relays(&nodes[0], root) };
         let limit = timeout.unwrap_or(TIMEOUT);
-        let node = NodeClient::of_any(nodes.clone(), limit);
-        let node = by.as_ref().map_or(node.clone(), |by| node.on_behalf_of(by));
+        let mut node = NodeClient::of_any(nodes.clone(), limit);
+        if let Some(by) = &by {
+            node = node.on_behalf_of(by);
+        }
         Self {
             node: if timeout.is_none() { node.paced() } else { node },
             relay: RelayClient::of_any(relays, limit),
@@ -198,7 +200,8 @@ impl Context {
         if ready.is_ok() { Ok(self.clone()) } else { self.stale().await }
     }
 
-    /// Like [`Context::caught_up`] for a short read, which does not wait for an election. Also returns the read's result.
+    /// Performs a short read once the node has tried to catch up, without waiting for an election. Returns the context
+    /// in which to print the result, which marks it as stale if the node could not catch up, and the result.
     pub async fn look_up<T, E: From<ApiError>>(
         &self,
         read: impl Future<Output = Result<T, E>>,

@@ -87,9 +87,13 @@ pub fn keys(path: &Path) -> Result<Keys, Failure> {
 
 /// Parses a keys file that was read from `path`.
 pub fn keys_in(path: &Path, bytes: &[u8]) -> Result<Keys, Failure> {
-    normalize(bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text)).map_err(|error| match error.is_newer() {
-        true => unproven(path, &error),
-        false => unproven(path, &error).hint("get the keys file from a source you trust; bankctl keys prints it"),
+    normalize(bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text)).map_err(|error| {
+        let failure = unproven(path, &error);
+        if error.is_newer() {
+            failure
+        } else {
+            failure.hint("get the keys file from a source you trust; bankctl keys prints it")
+        }
     })
 }
 

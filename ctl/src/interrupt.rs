@@ -53,11 +53,13 @@ impl DeferredSignal {
         let is_first = FLAGS.get().is_none();
         let flags = FLAGS.get_or_init(Flags::default);
         flags.is_fatal.store(false, Ordering::SeqCst);
-        for signal in [SIGINT, SIGTERM].into_iter().filter(|_| is_first) {
-            // They run in this order.
-            flag::register_conditional_default(signal, Arc::clone(&flags.is_fatal))?;
-            flag::register(signal, Arc::clone(&flags.is_fatal))?;
-            flag::register_usize(signal, Arc::clone(&flags.received), signal as usize)?;
+        if is_first {
+            for signal in [SIGINT, SIGTERM] {
+                // They run in this order.
+                flag::register_conditional_default(signal, Arc::clone(&flags.is_fatal))?;
+                flag::register(signal, Arc::clone(&flags.is_fatal))?;
+                flag::register_usize(signal, Arc::clone(&flags.received), signal as usize)?;
+            }
         }
         Ok(Self(flags))
     }

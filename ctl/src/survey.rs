@@ -17,7 +17,7 @@ const STRAGGLER_WAIT: Duration = Duration::from_millis(500);
 
 /// What the nodes say.
 pub struct Survey {
-    /// The first node that has responded, followed by the others of its cluster.
+    /// The nodes that have responded, in the order of their sockets. All belong to the cluster of the first.
     pub nodes: Vec<NodeView>,
     /// An open client for each of `nodes`.
     pub clients: Vec<NodeClient>,
@@ -30,20 +30,23 @@ pub struct Survey {
 pub fn sockets(context: &Context) -> Vec<PathBuf> {
     let mut asked = context.node_sockets.clone();
     if context.sockets.is_empty() {
-        let local = sockets::all_nodes(Path::new("/"), Path::new(""));
+        let root = Path::new("/");
+        let working_dir = Path::new("");
+        let local = sockets::all_nodes(root, working_dir);
         asked.extend(local.into_iter().filter(|socket| !context.node_sockets.contains(socket)));
     }
     asked
 }
 
 impl Survey {
-    /// Fails with the first socket's error if no node responds within `limit`.
+    /// Fails with the first socket's error if no node responds within `limit`. `sockets` must not be empty.
     pub async fn take(sockets: &[PathBuf], limit: Duration) -> Result<Self, ApiError> {
         let clients: Vec<_> = sockets.iter().map(|socket| NodeClient::of_any_cluster(socket, limit)).collect();
         let mut responses = ask_all(&clients).await?;
         let silent = (0..sockets.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
         let stopped = stopped_nodes(silent.map(|at| sockets[at].clone()).collect()).await;
-        let cluster = responses[0].1.status.cluster_id;
+        let (_, first) = &responses[0];
+        let cluster = first.status.cluster_id;
         let has_strangers = responses.iter().any(|(_, node)| node.status.cluster_id != cluster);
         responses.retain(|(_, node)| node.status.cluster_id == cluster);
         let clients = responses.iter().map(|(at, _)| clients[*at].clone()).collect();
@@ -63,8 +66,9 @@ impl Survey {
 /// Asks the nodes concurrently. Returns the responses in order with their positions, or else the first node's error.
 async fn ask_all(clients: &[NodeClient]) -> Result<Vec<(usize, NodeView)>, ApiError> {
     let mut tasks = JoinSet::new();
+    let with_log = false;
     for (at, node) in clients.iter().cloned().enumerate() {
-        tasks.spawn(async move { (at, NodeView::read(&node, false).await) });
+        tasks.spawn(async move { (at, NodeView::read(&node, with_log).await) });
     }
     let mut results = Vec::new();
     let mut wait = Duration::MAX;
@@ -75,6 +79,7 @@ async fn ask_all(clients: &[NodeClient]) -> Result<Vec<(usize, NodeView)>, ApiEr
         }
         results.push((at, result));
     }
+    // Errors sort last, so the first result is an error only if every node has failed.
     results.sort_by_key(|(at, result)| (result.is_err(), *at));
     if let Some((_, Err(error))) = results.first() {
         return Err(error.clone());

@@ -98,7 +98,10 @@ fn clock_without_colon(text: &str) -> Option<String> {
         6 => text.starts_with('0') && !text.starts_with("00"),
         _ => false,
     };
-    let height: u64 = text.parse().ok().filter(|_| is_padded)?;
+    if !is_padded {
+        return None;
+    }
+    let height: u64 = text.parse().ok()?;
     let parts: Vec<_> = (0..text.len()).step_by(2).map(|at| &text[at..at + 2]).collect();
     let is_clock = parts.iter().all(|part| *part < "60");
     is_clock.then(|| format!("{text} is read as block height {height}; for a time of day write {}", parts.join(":")))

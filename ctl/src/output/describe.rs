@@ -107,7 +107,10 @@ fn steps(transaction: &Transaction) -> Vec<String> {
     let mut lines = Vec::new();
     for (number, step) in transaction.steps.iter().enumerate() {
         let StepSummary { kind, related } = step.summary();
-        let id = related.filter(|_| kind == LineKind::Hold).map(|id| format!(" {id}")).unwrap_or_default();
+        let id = match related {
+            Some(id) if kind == LineKind::Hold => format!(" {id}"),
+            _ => String::new(),
+        };
         lines.push(format!("{number}: {}{id}  {}", verb(step.op()), arguments(step)));
         let note = if kind.moves_money() { String::new() } else { format!("  {}", kind.participle()) };
         let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
@@ -149,7 +152,9 @@ fn forced(is_forced: bool) -> &'static str {
 pub fn effects(entry: &Entry) -> Vec<String> {
     let Some(transaction) = entry.request.transaction() else { return Vec::new() };
     let text = |EntryLine { kind, from, to, amount, hold, refunds, refunded_step, is_forced, .. }: &EntryLine<'_>| {
-        if let Some(hold) = hold.filter(|_| *kind == LineKind::Adjust) {
+        if *kind == LineKind::Adjust
+            && let Some(hold) = hold
+        {
             return format!("adjusted {hold}, which holds {amount}: {from} -> {to}");
         }
         let payment = refunds.map(|id| format!(" of {id}")).unwrap_or_default();
@@ -172,7 +177,10 @@ pub fn effects(entry: &Entry) -> Vec<String> {
 pub fn inherited(row: &Moved) -> Vec<String> {
     let has_steps = row.entry.request.operation.has_steps();
     let text = |line: EntryLine<'_>| {
-        let id = line.related().filter(|_| line.kind != LineKind::Hold)?;
+        if line.kind == LineKind::Hold {
+            return None;
+        }
+        let id = line.related()?;
         let pairs = line.inherited().collect::<BTreeSet<_>>().into_iter().map(|pair| format!("  {}", self::pair(pair)));
         let details = with_memo(String::new(), line.memo) + &pairs.collect::<String>();
         let step = if has_steps { format!("step {} ", line.step) } else { String::new() };
@@ -189,7 +197,10 @@ pub fn inherited(row: &Moved) -> Vec<String> {
 /// No node answers.
 pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, ApiError> {
     let placed = |row: &Moved| -> Vec<RequestId> {
-        let lines = row.lines().into_iter().filter(|_| row.entry.outcome == Outcome::Committed);
+        if row.entry.outcome != Outcome::Committed {
+            return Vec::new();
+        }
+        let lines = row.lines().into_iter();
         lines.filter(|line| line.kind == LineKind::Hold).filter_map(|line| line.hold.cloned()).collect()
     };
     let ids: Vec<_> = rows.iter().flat_map(placed).map(|id| id.to_string()).collect();
@@ -232,7 +243,9 @@ pub fn pairs(metadata: &Metadata) -> Vec<String> {
 /// [`about`] a request's operation, and a last line with its metadata if it has any.
 pub fn request(request: &Request) -> Vec<String> {
     let mut lines = about(&request.operation);
-    lines.extend((!request.metadata.is_empty()).then(|| pairs(&request.metadata).join(" ")));
+    if !request.metadata.is_empty() {
+        lines.push(pairs(&request.metadata).join(" "));
+    }
     lines
 }
 

@@ -126,7 +126,10 @@ impl ReportOutput {
             // A pager blocks the write for as long as it likes. Requests in flight must not time out meanwhile.
             let write = move || {
                 let print = || output::bytes(text.as_bytes());
-                bar.map_or_else(print, |bar| bar.suspend(print));
+                match bar {
+                    Some(bar) => bar.suspend(print),
+                    None => print(),
+                }
                 text
             };
             self.text = tokio::task::spawn_blocking(write).await.expect("printing does not panic");

@@ -131,7 +131,9 @@ impl<const N: usize> Table<N> {
         let mut moved = Vec::new();
         for (column, cell) in self.columns.iter().zip(row) {
             if column.is_moved {
-                moved.extend((!cell.is_empty()).then(|| column.labelled(cell)));
+                if !cell.is_empty() {
+                    moved.push(column.labelled(cell));
+                }
                 continue;
             }
             let padding = column.width - self.measure(cell);

@@ -95,51 +95,80 @@ async fn write_keys(
     limit: usize,
     local: bool,
 ) -> Result<bool, Failure> {
-    let format = context.out.format;
-    let mut table = Table::new(["KEY", ">BYTES"]);
-    let mut count = 0;
+    let mut writer = KeyWriter::new(context.out.format);
     let mut after = None;
-    let (height, more) = loop {
+    loop {
         let is_first = after.is_none();
         let KeysReply { height, keys: mut page, next } = context.node.keys(prefix, after, local).await?;
-        let is_cut = page.len() > limit - count;
-        page.truncate(limit - count);
-        let is_last = next.is_none() || count + page.len() == limit;
-        if format == Format::Json && is_first {
-            // The height is that of the last page.
-            report.begin_list(if is_last { json!({ "height": height }) } else { json!({}) }, "keys");
+        let room = limit - writer.count;
+        let is_truncated = page.len() > room || (page.len() == room && next.is_some());
+        let is_last = next.is_none() || page.len() >= room;
+        page.truncate(room);
+        if is_first {
+            // The result has the height of its last page, which is not known yet if more pages follow.
+            writer.begin(report, is_last.then_some(height));
         }
-        for row in &page {
-            if format == Format::Csv && count == 0 {
-                write_row(&mut report.text, &KEY_COLUMNS);
-            }
-            count += 1;
-            let mut object = row_json(row);
-            match format {
-                Format::Table => table.row(&mut report.text, [shown(&row.0), row.1.to_string()]),
-                Format::Json => report.item(object),
-                Format::Jsonl => {
-                    object["height"] = json!(height);
-                    report.json_line(object);
-                }
-                Format::Csv => {
-                    let row = Vec::from_iter(object.as_object().map(|row| cells(row, csv::audience())));
-                    write_rows(&mut report.text, &KEY_COLUMNS, &row);
-                }
-            }
+        for key in &page {
+            writer.key(report, key, height);
+        }
+        if is_last || !report.advance((0, 0)).await {
+            writer.end(report, prefix, height, is_truncated);
+            return Ok(is_truncated);
         }
         after = next;
-        if is_last || !report.advance((0, 0)).await {
-            break (height, count == limit && (is_cut || after.is_some()));
-        }
-    };
-    match format {
-        Format::Json => report.end_object(json!({ "prefix": prefix, "height": height, "more": more })),
-        Format::Table if count == 0 => report.text += &format!("no key begins with {prefix:?}\n"),
-        Format::Table => table.flush(&mut report.text),
-        Format::Jsonl | Format::Csv => {}
     }
-    Ok(more)
+}
+
+/// Writes a list of keys in any output format.
+struct KeyWriter {
+    format: Format,
+    table: Table<2>,
+    /// The number of keys written so far.
+    count: usize,
+}
+
+impl KeyWriter {
+    fn new(format: Format) -> Self {
+        Self { format, table: Table::new(["KEY", ">BYTES"]), count: 0 }
+    }
+
+    fn begin(&self, report: &mut ReportOutput, height: Option<u64>) {
+        if self.format == Format::Json {
+            let known = height.map_or(json!({}), |height| json!({ "height": height }));
+            report.begin_list(known, "keys");
+        }
+    }
+
+    /// Writes a key with the size of its value, as read at `height`.
+    fn key(&mut self, report: &mut ReportOutput, row: &(Vec<u8>, u64), height: u64) {
+        let (key, bytes) = row;
+        let mut object = row_json(row);
+        match self.format {
+            Format::Table => self.table.row(&mut report.text, [shown(key), bytes.to_string()]),
+            Format::Json => report.item(object),
+            Format::Jsonl => {
+                object["height"] = json!(height);
+                report.json_line(object);
+            }
+            Format::Csv => {
+                if self.count == 0 {
+                    write_row(&mut report.text, &KEY_COLUMNS);
+                }
+                let row = Vec::from_iter(object.as_object().map(|row| cells(row, csv::audience())));
+                write_rows(&mut report.text, &KEY_COLUMNS, &row);
+            }
+        }
+        self.count += 1;
+    }
+
+    fn end(mut self, report: &mut ReportOutput, prefix: &str, height: u64, is_truncated: bool) {
+        match self.format {
+            Format::Json => report.end_object(json!({ "prefix": prefix, "height": height, "more": is_truncated })),
+            Format::Table if self.count == 0 => report.text += &format!("no key begins with {prefix:?}\n"),
+            Format::Table => self.table.flush(&mut report.text),
+            Format::Jsonl | Format::Csv => {}
+        }
+    }
 }
 
 /// A key can be any bytes; `key` is there if they are text.

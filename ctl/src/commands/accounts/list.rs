@@ -64,10 +64,15 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
         sections.entry(section).or_insert_with(Spool::new).push(&row);
     };
     let mut implicit = Vec::new();
-    let visit = |row: ScannedAccount| match row.account.as_str().starts_with(&prefix) {
-        true if row.is_implicit => implicit.push(row),
-        true => add(row),
-        false => {}
+    let visit = |row: ScannedAccount| {
+        if !row.account.as_str().starts_with(&prefix) {
+            return;
+        }
+        if row.is_implicit {
+            implicit.push(row);
+        } else {
+            add(row);
+        }
     };
     let (height, sums) = match at {
         Some(at) => context.node.scan_accounts(ScanAt::Past(at), progress("accounts"), visit).await?,

@@ -71,7 +71,7 @@ pub struct TransferArgs {
 impl TransferArgs {
     /// The payer and payee of a single transfer that is not forced.
     pub fn parties(&self) -> Option<(&str, &str)> {
-        self.from.as_deref().zip(self.to.as_deref()).filter(|_| !self.force)
+        if self.force { None } else { self.from.as_deref().zip(self.to.as_deref()) }
     }
 }
 
@@ -150,7 +150,7 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
     let asset = args.asset.asset;
     let memo = args.memo.memo;
     let step = match args.pending {
-        // The single verb gives the hold the request's id.
+        // A hold that is a request of its own has the request's id.
         Some(_) => NewStep::Hold {
             id: "hold".to_owned(),
             from,

@@ -129,13 +129,15 @@ pub async fn partition(context: &mut Context, args: PartitionArgs) -> Result<(),
         if context.out.is_json() {
             object["links"] = link_json(&link);
         }
-        context.out.result(object, || match injected::findings(&partition, &link).is_empty() {
-            true if groups.concat().len() == 1 => "no partition".to_owned(),
-            true => format!("no partition: {} reach each other", groups.concat().join(", ")),
-            false => format!(
-                "no partition, but these link faults remain:\n{}\nto remove them: bankctl link clear",
-                link_text(&link)
-            ),
+        context.out.result(object, || {
+            if !injected::findings(&partition, &link).is_empty() {
+                let faults = link_text(&link);
+                format!("no partition, but these link faults remain:\n{faults}\nto remove them: bankctl link clear")
+            } else if groups.concat().len() == 1 {
+                "no partition".to_owned()
+            } else {
+                format!("no partition: {} reach each other", groups.concat().join(", "))
+            }
         });
         return Ok(());
     }

@@ -65,15 +65,17 @@ async fn deliver(context: &Context, request: &RelayRequest) -> Result<(Via, Rela
 
 /// The failure of a command that neither way has accepted.
 fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failure {
-    match has_relay {
+    if !has_relay {
         // As in 0.4.0, a user for whom there is no way to a relay gets `unreachable`.
-        false if of_node.code == codes::NOT_PERMITTED => Failure::new(of_socket.kind, &of_socket.code, of_node.message),
-        false => of_node.into(),
-        true if of_socket.kind == FailKind::NotExecuted => {
-            ApiError { message: format!("{}; {}", of_socket.message, of_node.message), ..of_socket }.into()
+        if of_node.code == codes::NOT_PERMITTED {
+            return Failure::new(of_socket.kind, &of_socket.code, of_node.message);
         }
-        true => of_socket.into(),
+        return of_node.into();
     }
+    if of_socket.kind == FailKind::NotExecuted {
+        return ApiError { message: format!("{}; {}", of_socket.message, of_node.message), ..of_socket }.into();
+    }
+    of_socket.into()
 }
 
 async fn old_node(context: &Context) -> ApiError {

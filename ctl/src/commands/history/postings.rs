@@ -81,11 +81,13 @@ fn step_note(Posting { kind, pending, amount, .. }: &Posting) -> Option<String> 
 }
 
 fn row(posting: &Posting, asset: Asset) -> [String; 8] {
+    let is_refused = posting.outcome != Outcome::Committed;
+    let refused_amount = if is_refused { posting.amount } else { None };
     let notes = [
-        (posting.outcome != Outcome::Committed).then(|| posting.outcome.code().to_owned()),
+        is_refused.then(|| posting.outcome.code().to_owned()),
         posting.is_forced.then(|| "forced".to_owned()),
         step_note(posting),
-        posting.amount.filter(|_| posting.outcome != Outcome::Committed).map(|amount| format!("asked for {amount}")),
+        refused_amount.map(|amount| format!("asked for {amount}")),
         posting.holds.map(|amount| format!("holds {amount}")),
         posting.reverses.as_ref().map(|id| format!("refunds {id}")),
         posting.returned.as_ref().map(|(amount, by)| format!("{amount} refunded, most recently by {by}")),

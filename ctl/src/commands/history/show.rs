@@ -5,12 +5,15 @@ use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown
 use raftbank_frontend::payment::{
     RequestWithPayment, Summary, amount_caveats, listed_day, refund_sentence, retain_lines_of,
 };
-use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus};
+use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus, RequestId};
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::describe;
 use crate::output::{Format, progress};
+
+/// What a node sends in place of a number for the amount of a full refund.
+const REFUNDED_IN_FULL: &str = "all";
 
 /// `show`.
 #[derive(Clone, Debug, Args)]
@@ -36,8 +39,10 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
     let summary = Summary::of(&resolved.entry, &lines, &since, calendar.today());
     let mut body = RequestWithPayment::new(&shown, &summary, &calendar);
-    // Its list would become the rows of the file.
-    body.payment.take_if(|_| context.out.format == Format::Csv);
+    // The payment contains a list, which would become the rows of the CSV file.
+    if context.out.format == Format::Csv {
+        body.payment = None;
+    }
     let day = listed_day(&resolved.entry, resolved.time_ms, calendar.day_of(resolved.time_ms));
     let caveats = amount_caveats(&resolved.entry, &lines);
     context.out.result(body, || {
@@ -52,22 +57,8 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
 }
 
 fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherited: &[String]) -> String {
-    let Shown { found, hold, returned, refundable, .. } = shown;
-    let header = &found.block.header;
-    let request = &found.entry.request;
-    let verb = describe::verb(request.verb());
-    // Legs and steps are aligned below the first.
-    let about = describe::about(&request.operation).join(&format!("\n{:1$}", "", "request    ".len() + verb.len()));
-    let mut lines = vec![
-        format!("id       {}", request.id),
-        format!("request  {verb}  {about}"),
-        format!("outcome  {}", Culprit::of_transaction(&found.entry).describe(found.entry.outcome.code())),
-        format!("place    block {}, request {}", header.height, found.index),
-        format!("time     {}", when::local(header.time_ms)),
-    ];
-    let asked =
-        request.date.filter(|date| *date != day).map(|date| format!(" (the request asked for the value date {date})"));
-    lines.push(format!("date     {day}{}", asked.unwrap_or_default()));
+    let request = &shown.found.entry.request;
+    let mut lines = request_lines(shown, day);
     if !summary.amounts.is_empty() {
         let amounts = summary.amounts.iter().map(Money::to_string).collect::<Vec<_>>().join(" and ");
         lines.push(format!("payment  {amounts}, {}", summary.state.name().to_lowercase()));
@@ -78,40 +69,83 @@ fn text_of(shown: &Shown, summary: &Summary, caveats: &[&str], day: Day, inherit
     }
     lines.extend(describe::pairs(&request.metadata).iter().map(|pair| format!("meta     {pair}")));
     lines.extend(inherited.iter().map(|line| format!("related  {line}")));
-    if let Some(Returned { amount, parts, .. }) = returned {
-        // A void or a declined capture has paid nothing, and comes with the refunds of its hold.
-        let sentence = match summary.paid.is_empty() {
-            true => "of its hold's captures (this request itself moved no money):".to_owned(),
-            false => refund_sentence(summary, |asset, units| asset.tell(units)),
-        };
-        lines.push(format!("refunds  {sentence}"));
-        // With several steps, a refund's total would include the fees, and so could exceed the payment.
-        let has_several = refundable.len() > 1 && request.operation.has_steps();
-        lines.extend(parts.iter().map(|(id, amount)| match has_several && amount != "all" {
-            true => format!("         by {id}"),
-            false => format!("         {amount} by {id}"),
-        }));
-        // A linked transfer that was refunded in full needs no details.
-        if amount != "all" && request.operation.has_steps() {
-            lines.extend(refundable.iter().map(|RefundablePart { step, from, to, amount, refunded, .. }| {
-                format!("step {step:<3} {from} -> {to}  {} of {amount} refunded", amount.asset.show((*refunded).into()))
-            }));
-        }
+    if let Some(returned) = &shown.returned {
+        lines.extend(refund_lines(shown, returned, summary));
     }
-    if let Some(hold) = hold {
-        let Hold { id, pending: Pending { from, to, amount, .. }, memo, .. } = hold;
-        if *id != request.id {
-            let memo = if memo.is_empty() { String::new() } else { format!("  {memo:?}") };
-            lines.push(format!("hold     {id}  {from} -> {to}  {amount}{memo}"));
-        }
-        lines.push(format!("status   {}", status(hold)));
-        lines.extend(hold.has_more_changes.then(|| "         (earlier captures and adjustments omitted)".to_owned()));
-        // The status already describes a hold's only capture.
-        if hold.changes.iter().any(|change| change.kind != LineKind::Capture) || hold.pending.partial > 0 {
-            lines.extend(hold.changes.iter().map(change));
-        }
+    if let Some(hold) = &shown.hold {
+        lines.extend(hold_lines(hold, &request.id));
     }
     lines.join("\n")
+}
+
+/// The lines that every request has: what it asked for, its outcome, and where and when it was recorded.
+fn request_lines(Shown { found, .. }: &Shown, day: Day) -> Vec<String> {
+    let header = &found.block.header;
+    let request = &found.entry.request;
+    let verb = describe::verb(request.verb());
+    // Legs and steps are aligned below the first.
+    let indent = " ".repeat("request    ".len() + verb.len());
+    let about = describe::about(&request.operation).join(&format!("\n{indent}"));
+    let asked = match request.date {
+        Some(date) if date != day => format!(" (the request asked for the value date {date})"),
+        _ => String::new(),
+    };
+    vec![
+        format!("id       {}", request.id),
+        format!("request  {verb}  {about}"),
+        format!("outcome  {}", Culprit::of_transaction(&found.entry).describe(found.entry.outcome.code())),
+        format!("place    block {}, request {}", header.height, found.index),
+        format!("time     {}", when::local(header.time_ms)),
+        format!("date     {day}{asked}"),
+    ]
+}
+
+/// The total of the refunds, each refund, and what was refunded of each step.
+fn refund_lines(shown: &Shown, returned: &Returned, summary: &Summary) -> Vec<String> {
+    let has_steps = shown.found.entry.request.operation.has_steps();
+    // A void or a declined capture has paid nothing, and comes with the refunds of its hold.
+    let sentence = if summary.paid.is_empty() {
+        "of its hold's captures (this request itself moved no money):".to_owned()
+    } else {
+        refund_sentence(summary, |asset, units| asset.tell(units))
+    };
+    let mut lines = vec![format!("refunds  {sentence}")];
+    // With several steps, a refund's total would include the fees, and so could exceed the payment.
+    let hides_totals = has_steps && shown.refundable.len() > 1;
+    for (id, amount) in &returned.parts {
+        if hides_totals && amount != REFUNDED_IN_FULL {
+            lines.push(format!("         by {id}"));
+        } else {
+            lines.push(format!("         {amount} by {id}"));
+        }
+    }
+    // A linked transfer that was refunded in full needs no details.
+    if has_steps && returned.amount != REFUNDED_IN_FULL {
+        for RefundablePart { step, from, to, amount, refunded, .. } in &shown.refundable {
+            let refunded = amount.asset.show((*refunded).into());
+            lines.push(format!("step {step:<3} {from} -> {to}  {refunded} of {amount} refunded"));
+        }
+    }
+    lines
+}
+
+/// The hold that the request with `request_id` placed or changed, and what became of it.
+fn hold_lines(hold: &Hold, request_id: &RequestId) -> Vec<String> {
+    let Hold { id, pending: Pending { from, to, amount, .. }, memo, .. } = hold;
+    let mut lines = Vec::new();
+    if id != request_id {
+        let memo = if memo.is_empty() { String::new() } else { format!("  {memo:?}") };
+        lines.push(format!("hold     {id}  {from} -> {to}  {amount}{memo}"));
+    }
+    lines.push(format!("status   {}", status(hold)));
+    if hold.has_more_changes {
+        lines.push("         (earlier captures and adjustments omitted)".to_owned());
+    }
+    // The status already describes a hold's only capture.
+    if hold.changes.iter().any(|change| change.kind != LineKind::Capture) || hold.pending.partial > 0 {
+        lines.extend(hold.changes.iter().map(change));
+    }
+    lines
 }
 
 /// The status of a hold, in words.

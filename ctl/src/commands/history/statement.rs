@@ -73,7 +73,9 @@ pub async fn run(context: &mut Context, args: StatementArgs) -> Result<(), Failu
     writer.write(&mut report, &frame.header.account, frame.header.asset, &postings);
     frame.end(&mut report, writer);
     report.finish(Ok(())).await?;
-    if let Some(next) = frame.next().filter(|_| !out.is_json()) {
+    if !out.is_json()
+        && let Some(next) = frame.next()
+    {
         note(&format!("more movements follow; repeat the command with --after {next}"));
     }
     Ok(())
@@ -111,7 +113,7 @@ impl Frame {
             }
             Format::Csv => {
                 // The file has no row for it.
-                if let Some(sum) = self.header.dated_ahead().filter(|_| is_first) {
+                if is_first && let Some(sum) = self.header.dated_ahead() {
                     note(&format!(
                         "the statement ends today; {} with a later value date is not included",
                         asset.tell(sum)

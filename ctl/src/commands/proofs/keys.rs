@@ -111,7 +111,9 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
          trust";
         return Err(not_valid("not_signed", message.to_owned()).hint(hint));
     }
-    changes.try_for_each(|change| keys.follow(change)).map_err(|error| not_valid("not_signed", error.to_string()))?;
+    for change in changes {
+        keys.follow(change).map_err(|error| not_valid("not_signed", error.to_string()))?;
+    }
     Ok(keys)
 }
 

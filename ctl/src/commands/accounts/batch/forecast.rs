@@ -111,11 +111,14 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
             if [Refusal::AccountClosed, Refusal::AccountFrozen].iter().any(|refusal| refusal.code() == code) =>
         {
             let account = refused_account(&node, request, height_min, &code).await;
-            Some((code, account.map_or_else(|| message.clone(), |account| format!("{message}: {account}"))))
+            match account {
+                Some(account) => Some((code, format!("{message}: {account}"))),
+                None => Some((code, message)),
+            }
         }
         WriteOutcome::Refused { code, message } => {
             let on_balances = [Refusal::InsufficientFunds, Refusal::BalanceOverflow];
-            on_balances.iter().all(|refusal| refusal.code() != code).then_some((code, message))
+            if on_balances.iter().any(|refusal| refusal.code() == code) { None } else { Some((code, message)) }
         }
     };
     Ok(Prediction { is_recorded: duplicate, refusal })
@@ -125,5 +128,8 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
 async fn refused_account(node: &NodeClient, request: Vec<u8>, height_min: u64, code: &str) -> Option<String> {
     let query = NodeRequest::ExplainedDryRun { request, by: String::new(), height_min, is_remainder: false };
     let NodeReply::ExplainedDryRun { written, cause, .. } = node.ask(query).await.ok()? else { return None };
-    cause.account.filter(|_| matches!(&written.outcome, WriteOutcome::Refused { code: now, .. } if now == code))
+    match &written.outcome {
+        WriteOutcome::Refused { code: now, .. } if now == code => cause.account,
+        _ => None,
+    }
 }

@@ -124,34 +124,23 @@ impl Measurement {
         let stats = &self.stats;
         let unit = if args.mode == Mode::Read { "reads" } else { "transfers" };
         let what = if args.mode == Mode::Batch { "batch" } else { "request" };
-        let mut rows = vec![
-            (
-                "measured",
-                format!("{:.1} s{}", self.time.as_secs_f64(), if self.interrupted { ", interrupted" } else { "" }),
-            ),
-            ("load", load(args, plan)),
-            (unit, format!("{}", stats.done)),
-            ("throughput", format!("{:.1} {unit} a second", self.throughput())),
+        let interrupted = if self.interrupted { ", interrupted" } else { "" };
+        let row = |label: &str, value: String| format!("{label:<14}{value}");
+        let mut lines = vec![
+            row("measured", format!("{:.1} s{interrupted}", self.time.as_secs_f64())),
+            row("load", load(args, plan)),
+            row(unit, stats.done.to_string()),
+            row("throughput", format!("{:.1} {unit} a second", self.throughput())),
+            format!("latency of a {what}"),
         ];
-        let latency = format!("latency of a {what}");
         for (label, quantile) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
-            rows.push((label, format_latency(stats.micros(quantile))));
+            lines.push(row(&format!("  {label}"), format_latency(stats.micros(quantile))));
         }
-        rows.push(("errors", counted(stats.errors(), &stats.failed)));
-        rows.push(("refused", counted(stats.refusals(), &stats.refused)));
-        rows.push((
-            "this program",
-            format!("{:.1} µs of processor time for each of the {unit}", self.cpu_per_request()),
-        ));
-        let mut text = String::new();
-        for (label, value) in rows {
-            if label == "p50" {
-                let _ = writeln!(text, "{latency}");
-            }
-            let indent = if label.starts_with('p') || label == "max" { "  " } else { "" };
-            let _ = writeln!(text, "{:<14}{value}", format!("{indent}{label}"));
-        }
-        text.trim_end().to_owned()
+        lines.push(row("errors", counted(stats.errors(), &stats.failed)));
+        lines.push(row("refused", counted(stats.refusals(), &stats.refused)));
+        let cpu = self.cpu_per_request();
+        lines.push(row("this program", format!("{cpu:.1} µs of processor time for each of the {unit}")));
+        lines.join("\n")
     }
 }
 

@@ -19,19 +19,20 @@ const CHUNK: u32 = 4_096;
 
 /// The asset of the accounts that an earlier run opened, or else the ledger's first.
 pub async fn asset(node: &NodeClient) -> Result<Asset, Failure> {
-    let (assets, mut found) = node.assets(&[&account(0)]).await?;
-    Ok(found.pop().flatten().or_else(|| assets.iter().next()).unwrap_or(Asset::NONE))
+    let (assets, mut of_accounts) = node.assets(&[&account(0)]).await?;
+    let of_first_account = of_accounts.pop().flatten();
+    Ok(of_first_account.or_else(|| assets.iter().next()).unwrap_or(Asset::NONE))
 }
 
 /// Opens and funds whichever of the accounts `0..accounts` are missing.
 pub async fn run(node: &NodeClient, accounts: u32, asset: Asset) -> Result<(), Failure> {
-    let first = first_chunk(node, accounts.div_ceil(CHUNK), asset).await? * CHUNK;
+    let first = chunk_to_resume(node, accounts.div_ceil(CHUNK), asset).await? * CHUNK;
     let bar = progress_bar("account setup requests");
     bar.set_length(u64::from(accounts - first) * 2);
     for begin in (first..accounts).step_by(CHUNK as usize) {
         let chunk = begin..accounts.min(begin.saturating_add(CHUNK));
         for make in [open, credit] {
-            let done = all(node, chunk.clone(), |number| make(number, asset)).await;
+            let done = send_batch(node, chunk.clone(), |number| make(number, asset)).await;
             done.inspect_err(|_| bar.finish_and_clear())?;
             bar.inc(u64::from(chunk.end - chunk.start));
         }
@@ -49,13 +50,14 @@ fn credit(number: u32, asset: Asset) -> Request {
     request(&id("credit", number, asset), operation)
 }
 
-/// The id names the asset: in a ledger with assets, release 0.2.0 used up the plain ids on requests that were refused.
+/// A refused request uses up its id for good. In a ledger with assets, the setup of release 0.2.0 was refused under the
+/// plain ids, so there the id also names the asset.
 fn id(verb: &str, number: u32, asset: Asset) -> String {
     if asset.is_none() { format!("bench-{verb}-{number:07}") } else { format!("bench-{verb}-{asset}-{number:07}") }
 }
 
-/// Binary search for the last chunk that was started, which may be incomplete.
-async fn first_chunk(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32, Failure> {
+/// Finds the last chunk that an earlier run started, by binary search. It may be incomplete, so setup resumes there.
+async fn chunk_to_resume(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32, Failure> {
     let mut begun = 0;
     let mut not_begun = chunks;
     while begun + 1 < not_begun {
@@ -70,14 +72,17 @@ async fn first_chunk(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32
 }
 
 /// Sends one request per account number as a single batch, and checks every outcome.
-async fn all(node: &NodeClient, numbers: Range<u32>, make: impl Fn(u32) -> Request) -> Result<(), Failure> {
+async fn send_batch(node: &NodeClient, numbers: Range<u32>, make: impl Fn(u32) -> Request) -> Result<(), Failure> {
     let mut many = Many::default();
     for number in numbers.clone() {
         assert!(many.push(&make(number).encode()), "a chunk is far smaller than a batch may be");
     }
     match node.write_many(many).await {
         Ok(results) => {
-            numbers.zip(results).try_for_each(|(number, result)| check(&make(number), RequestOutcome::of(result)))
+            for (number, result) in numbers.zip(results) {
+                check(&make(number), RequestOutcome::of(result))?;
+            }
+            Ok(())
         }
         Err(error) => check(&make(numbers.start), error.into()),
     }
