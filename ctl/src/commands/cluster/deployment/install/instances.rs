@@ -79,11 +79,10 @@ pub fn configure_gateway(root: &Path, bundle: &Bundle) -> Result<(), Failure> {
     let mut gateway = ConfigFile::gateway(&etc)?;
     let mut sockets = BTreeSet::new();
     if bundle.shares_machine() {
-        let socket = |name: &String| match *name == plain.name && plain.has_data() {
-            true => plain.socket.clone(),
-            false => NodePaths::instance_socket(name, root),
-        };
-        sockets.extend(bundle.member_names().iter().map(socket));
+        for name in bundle.member_names() {
+            let is_plain = name == plain.name && plain.has_data();
+            sockets.insert(if is_plain { plain.socket.clone() } else { NodePaths::instance_socket(&name, root) });
+        }
         sockets.extend(instances(root).into_iter().filter(|socket| socket.exists()));
     } else {
         // Only what an earlier cluster of instances has left is replaced.

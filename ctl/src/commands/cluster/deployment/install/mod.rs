@@ -2,6 +2,7 @@
 //!
 //! Every check comes before the first change, and every change can be repeated, so a killed run can be run again.
 
+mod data_dir;
 mod instances;
 mod network;
 mod plan;
@@ -212,7 +213,10 @@ async fn start<'a>(
     let mut units = units::start(&plans).await?;
     if first.joins && !first.shares_machine() {
         let node = NodeClient::new(&plans[0].node_socket, systemd::TIMEOUT);
-        units.extend(members::installed(&node, first, options.nat).await?.then(|| RELAY.to_owned()));
+        let has_started_relay = members::installed(&node, first, options.nat).await?;
+        if has_started_relay {
+            units.push(RELAY.to_owned());
+        }
     }
     Ok(Started { plans, units, old_data, restored })
 }
@@ -261,19 +265,22 @@ async fn check_machine(plan: &Plan<'_>, inquiry: &Inquiry, options: &Options<'_>
     if restore.is_none() && !bundle.joins {
         restore::refuse_new_ledger(etc, &plan.data_dir)?;
     }
-    for restore in restore.iter().filter(|_| has_data) {
+    if has_data && let Some(restore) = restore {
         restore.accept_earlier(plan)?;
     }
     network::check_port(plan.gateway_socket, GATEWAY).await?;
+    let mut relay_listener = network::check_port(plan.relay_socket, RELAY).await?;
     // No member of a cluster on one machine outlives the record, so there is none to wait for.
-    let relay_listener = network::check_port(plan.relay_socket, RELAY).await?.filter(|_| !bundle.shares_machine());
+    if bundle.shares_machine() {
+        relay_listener = None;
+    }
     if has_data {
         return Ok(());
     }
     let was_restoring = command_file(etc).exists();
-    // Before the last check, which takes long enough to be interrupted.
+    // The command is saved before the last check, which takes long enough to be interrupted.
     if let Some(restore) = &restore {
-        restore.remember(etc)?;
+        restore.save_command(etc)?;
     }
     if options.is_local_bundle {
         return Ok(());

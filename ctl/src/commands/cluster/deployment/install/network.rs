@@ -47,60 +47,65 @@ pub async fn check_port(socket: Option<SocketAddr>, unit: &str) -> Result<Option
 
 /// Fails if a running member has met this one. `own_relay` is the port of this machine's relay, while that is down.
 pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option<&TcpListener>) -> Result<(), Failure> {
-    let node = &bundle.node;
-    let known = |by: &str| {
-        let message = format!(
-            "{} has already met {node}, so this bundle was used before. With an empty disk, {node} could vote twice or \
-             sign a fork",
-            printable(by, REASON_BYTES_MAX)
-        );
-        Failure { next: bundle.renewal(), ..Failure::usage("member_known", message) }
-    };
-    let mut is_answered = false;
-    let mut unreachable = Vec::new();
-    let mut foreign = Vec::new();
-    for relay in bundle.relays.iter().filter(|relay| own_relay.is_none() || **relay != bundle.address) {
-        match inquiry.ask(&relay.to_string()).await {
-            Verdict::Unknown => is_answered = true,
-            Verdict::KnownBy(name) => return Err(known(&name)),
-            // After a recovery, a machine's relay serves the old cluster until that machine is rebuilt too.
-            Verdict::Refused(why) if bundle.joins && is_foreign(&why) => foreign.push((relay, why)),
-            Verdict::Refused(why) => return Err(refusal(bundle, relay, &why)),
-            Verdict::Unreachable(why) => unreachable.push(format!("{relay} ({why})")),
-        }
-    }
-    if is_answered {
-        for (relay, _) in foreign {
+    let answers = ask_relays(bundle, inquiry, own_relay.is_some()).await?;
+    if answers.is_answered {
+        for (relay, _) in answers.foreign {
             note(&format!(
                 "warning: the relay at {relay} still serves another cluster. Install that machine's bundle with --rebuild"
             ));
         }
         return Ok(());
     }
-    if let Some((relay, why)) = foreign.first() {
+    if let Some((relay, why)) = answers.foreign.first() {
         return Err(refusal(bundle, relay, why));
     }
     // The relays' machines may be lost, while a member without a relay is still running and trying to reach them.
     if let Some(listener) = own_relay {
-        let listen = || {
-            listener.set_nonblocking(true)?;
-            tokio::net::TcpListener::from_std(listener.try_clone()?)
-        };
-        let listener = listen().map_err(|error: io::Error| Failure::internal(error.to_string()))?;
+        let listener = to_async(listener).map_err(|error| Failure::internal(error.to_string()))?;
         if let Some(name) = inquiry.listen(listener, RECONNECT_WAIT).await {
-            return Err(known(&name));
+            return Err(already_known(bundle, &name));
         }
     }
-    if bundle.joins && !unreachable.is_empty() {
-        // This cluster was running when the bundle was written.
-        let message = format!("cannot reach any relay: {}", unreachable.join(", "));
-        let next = vec![
-            "check that the relays are running and that no firewall blocks them, and run this command again".to_owned(),
-            format!("if they are gone, get a new bundle on a member: bankctl cluster add {node}={}", bundle.address),
-        ];
-        return Err(Failure { next, ..Failure::usage("no_relay", message) });
+    // A cluster that is joined was running when the bundle was written, so one of its relays should have answered.
+    if bundle.joins && !answers.unreachable.is_empty() {
+        return Err(no_relay(bundle, &answers.unreachable));
     }
     Ok(())
+}
+
+/// The relays' answers, if none of them rules out the installation by itself.
+#[derive(Default)]
+struct Answers<'a> {
+    /// At least one relay has said that no running member knows the new one.
+    is_answered: bool,
+    /// The relays that serve another cluster, with their refusals.
+    foreign: Vec<(&'a Address, String)>,
+    /// The relays that could not be reached, each as `ADDRESS (REASON)`.
+    unreachable: Vec<String>,
+}
+
+/// Asks the bundle's relays in turn. Fails at the first one that knows the member or refuses it for good.
+async fn ask_relays<'a>(bundle: &'a Bundle, inquiry: &Inquiry, is_own_down: bool) -> Result<Answers<'a>, Failure> {
+    let mut answers = Answers::default();
+    for relay in &bundle.relays {
+        if is_own_down && *relay == bundle.address {
+            continue;
+        }
+        match inquiry.ask(&relay.to_string()).await {
+            Verdict::Unknown => answers.is_answered = true,
+            Verdict::KnownBy(name) => return Err(already_known(bundle, &name)),
+            // After a recovery, a machine's relay serves the old cluster until that machine is rebuilt too.
+            Verdict::Refused(why) if bundle.joins && is_foreign(&why) => answers.foreign.push((relay, why)),
+            Verdict::Refused(why) => return Err(refusal(bundle, relay, &why)),
+            Verdict::Unreachable(why) => answers.unreachable.push(format!("{relay} ({why})")),
+        }
+    }
+    Ok(answers)
+}
+
+fn to_async(listener: &TcpListener) -> io::Result<tokio::net::TcpListener> {
+    listener.set_nonblocking(true)?;
+    tokio::net::TcpListener::from_std(listener.try_clone()?)
 }
 
 fn is_foreign(why: &str) -> bool {
@@ -110,4 +115,24 @@ fn is_foreign(why: &str) -> bool {
 fn refusal(bundle: &Bundle, relay: &Address, why: &str) -> Failure {
     let message = format!("the relay at {relay} refuses {}: {}", bundle.node, printable(why, REASON_BYTES_MAX));
     Failure { next: bundle.renewal(), ..Failure::usage("relay_refuses", message) }
+}
+
+fn already_known(bundle: &Bundle, by: &str) -> Failure {
+    let node = &bundle.node;
+    let message = format!(
+        "{} has already met {node}, so this bundle was used before. With an empty disk, {node} could vote twice or \
+         sign a fork",
+        printable(by, REASON_BYTES_MAX)
+    );
+    Failure { next: bundle.renewal(), ..Failure::usage("member_known", message) }
+}
+
+fn no_relay(bundle: &Bundle, unreachable: &[String]) -> Failure {
+    let Bundle { node, address, .. } = bundle;
+    let message = format!("cannot reach any relay: {}", unreachable.join(", "));
+    let next = vec![
+        "check that the relays are running and that no firewall blocks them, and run this command again".to_owned(),
+        format!("if they are gone, get a new bundle on a member: bankctl cluster add {node}={address}"),
+    ];
+    Failure { next, ..Failure::usage("no_relay", message) }
 }

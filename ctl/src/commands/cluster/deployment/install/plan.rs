@@ -9,17 +9,14 @@ use raftbank_os::file::read_short_text;
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_wire::admission::Secret;
 
+use super::data_dir::{entries, is_data};
 use super::instances::PlainNode;
-use super::rebuild;
 use super::record::Stage;
 use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
 use crate::commands::cluster::deployment::config::ConfigFile;
 use crate::commands::cluster::deployment::systemd::NODE;
 use crate::failure::Failure;
 use crate::local::paths::{NodePaths, instances};
-
-/// What a refound or an interrupted join leaves beside a data directory.
-const RETIRED_SUFFIXES: [&str; 3] = [".before-refounding", ".refounding", ".joining"];
 
 /// An installation that the files on this machine allow.
 pub struct Plan<'a> {
@@ -52,7 +49,7 @@ impl<'a> Plan<'a> {
         Ok(plan)
     }
 
-    /// Only reads the configuration.
+    /// Reads the configuration and adapts it in memory, without checking the machine.
     pub fn unchecked(
         root: &Path,
         bundle: &'a Bundle,
@@ -60,42 +57,18 @@ impl<'a> Plan<'a> {
         stage: Stage,
     ) -> Result<Self, Failure> {
         let etc = root.join("etc/raftbank");
-        let state = root.join("var/lib/raftbank");
         let mut node = ConfigFile::node(&etc)?;
         let gateway = ConfigFile::gateway(&etc)?;
-        // Any other place is the operator's choice.
-        let is_default = |dir: &&Path| dir.parent() == Some(Path::new("/var/lib/raftbank"));
-        let chosen = node.get("node", "data_dir").map(Path::new).filter(|dir| !is_default(dir));
-        let plain = PlainNode::of(&node);
-        let instance = bundle.shares_machine().then(|| NodePaths::of_instance(bundle.node.as_str(), root));
-        let of_instance = |variable| instance.as_ref().and_then(|paths| paths.variable(variable)).map(PathBuf::from);
-        let chosen = of_instance("RAFTBANKD_NODE__DATA_DIR").or_else(|| chosen.map(Path::to_owned));
-        let data_dir = chosen.unwrap_or_else(|| state.join(bundle.node.as_str()));
-        let key_file = of_instance("RAFTBANKD_NODE__KEY").unwrap_or_else(|| etc.join("node.key"));
-        let node_socket = of_instance("RAFTBANKD_NODE__SOCKET").unwrap_or_else(|| plain.socket.clone());
-        let unit = instance.and_then(|paths| paths.unit).unwrap_or_else(|| NODE.to_owned());
         let gateway_socket = gateway.get("http", "listen").and_then(|listen| listen.parse().ok());
+        let plain = PlainNode::of(&node);
+        let Layout { unit, data_dir, key_file, node_socket } = Layout::of(root, bundle, &node, &plain);
 
-        let in_etc = |name: &str| etc.join(name).display().to_string();
-        if !bundle.shares_machine() {
-            node.set("node", "id", bundle.node.as_str())?;
-            node.set("node", "data_dir", data_dir.display().to_string())?;
-            node.set("node", "key", in_etc("node.key"))?;
-        }
-        // An instance that joins has both in its join file, and its siblings keep theirs.
-        if !(bundle.shares_machine() && bundle.joins) {
-            node.set("node", "genesis", in_etc("genesis.toml"))?;
-            node.set_relays(&bundle.relays)?;
-        }
-        node.set("relay", "secret", in_etc("relay.secret"))?;
+        configure_node(&mut node, bundle, &etc, &data_dir)?;
         let mut configs = vec![node, gateway];
         let mut relay_socket = None;
         if let Some(wanted) = relay {
             let mut config = ConfigFile::relay(&etc)?;
-            let found = config.get("relay", "listen").and_then(|listen| listen.parse::<SocketAddr>().ok());
-            let listen = found.filter(|found| found.ip().is_unspecified() && found.port() == wanted.port());
-            config.set("relay", "listen", relay_socket.insert(listen.unwrap_or(wanted)).to_string())?;
-            config.set("relay", "secret", in_etc("relay.secret"))?;
+            relay_socket = Some(configure_relay(&mut config, &etc, wanted)?);
             configs.push(config);
         }
         Ok(Self {
@@ -151,29 +124,18 @@ impl<'a> Plan<'a> {
     /// The refusal for a machine that has another node, which may well be a voter in production.
     pub fn occupied(&self, message: String) -> Failure {
         let Bundle { node, address, .. } = self.bundle;
-        let clear = match self.bundle.joins {
-            true => {
-                "add --rebuild, which stops the node and sets its data directory aside. Move any other data yourself"
-            }
-            false => "stop the node and move its data elsewhere. With --restore, --rebuild does that for you",
-        };
-        let clear = format!("only if that data is no longer needed, {clear}");
-        if self.bundle.shares_machine() {
-            let next = vec![
-                "check with bankctl status whether that data belongs to a working member. If so, leave it alone"
-                    .to_owned(),
-                clear,
-            ];
-            return Failure { next, ..Failure::usage("other_data", message) };
+        let mut check =
+            "check with bankctl status whether that data belongs to a working member. If so, leave it alone".to_owned();
+        if !self.bundle.shares_machine() {
+            let host = &address.host;
+            check += &format!(": {node} needs a machine other than {host}, and a new bundle for that machine");
         }
-        let next = vec![
-            format!(
-                "check with bankctl status whether that data belongs to a working member. If so, leave it alone: \
-                 {node} needs a machine other than {}, and a new bundle for that machine",
-                address.host
-            ),
-            clear,
-        ];
+        let clear = if self.bundle.joins {
+            "add --rebuild, which stops the node and sets its data directory aside. Move any other data yourself"
+        } else {
+            "stop the node and move its data elsewhere. With --restore, --rebuild does that for you"
+        };
+        let next = vec![check, format!("only if that data is no longer needed, {clear}")];
         Failure { next, ..Failure::usage("other_data", message) }
     }
 
@@ -269,19 +231,64 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// Whether an entry of the state directory could be a node's. An empty directory may be a mount point, and one with only
-/// `ranges` and `index` is a copy for `--from`.
-fn is_data(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_retired = name.contains(rebuild::ASIDE) || RETIRED_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
-    let is_more_than_a_copy = |file: &Path| is_node_file(file) && !file.ends_with("ranges") && !file.ends_with("index");
-    // The state directory may itself be a data directory.
-    !is_retired && (is_more_than_a_copy(path) || entries(path).any(|entry| is_more_than_a_copy(&entry)))
+/// Where the new member's node runs.
+struct Layout {
+    unit: String,
+    data_dir: PathBuf,
+    key_file: PathBuf,
+    node_socket: PathBuf,
 }
 
-/// Any file may have been lost, but a directory with none of these is not a node's.
-pub fn is_node_file(path: &Path) -> bool {
-    ["meta", "mark", "sled", "ranges", "index", "corrupt", "join"].iter().any(|name| path.ends_with(name))
+impl Layout {
+    fn of(root: &Path, bundle: &Bundle, config: &ConfigFile, plain: &PlainNode) -> Self {
+        let name = bundle.node.as_str();
+        let data_dir = match config.get("node", "data_dir").map(Path::new) {
+            // A directory outside the default place is the operator's choice.
+            Some(dir) if dir.parent() != Some(Path::new("/var/lib/raftbank")) => dir.to_owned(),
+            _ => root.join("var/lib/raftbank").join(name),
+        };
+        let key_file = root.join("etc/raftbank").join("node.key");
+        let defaults = Self { unit: NODE.to_owned(), data_dir, key_file, node_socket: plain.socket.clone() };
+        if bundle.shares_machine() { defaults.overridden_by(NodePaths::of_instance(name, root)) } else { defaults }
+    }
+
+    /// Instances share one configuration file, so each unit overrides these settings in its environment.
+    fn overridden_by(self, instance: NodePaths) -> Self {
+        let variable = |name| instance.variable(name).map(PathBuf::from);
+        Self {
+            data_dir: variable("RAFTBANKD_NODE__DATA_DIR").unwrap_or(self.data_dir),
+            key_file: variable("RAFTBANKD_NODE__KEY").unwrap_or(self.key_file),
+            node_socket: variable("RAFTBANKD_NODE__SOCKET").unwrap_or(self.node_socket),
+            unit: instance.unit.unwrap_or(self.unit),
+        }
+    }
+}
+
+fn configure_node(config: &mut ConfigFile, bundle: &Bundle, etc: &Path, data_dir: &Path) -> Result<(), Failure> {
+    let in_etc = |name: &str| etc.join(name).display().to_string();
+    if !bundle.shares_machine() {
+        config.set("node", "id", bundle.node.as_str())?;
+        config.set("node", "data_dir", data_dir.display().to_string())?;
+        config.set("node", "key", in_etc("node.key"))?;
+    }
+    // An instance that joins finds the genesis and the relays in its join file, and its siblings keep theirs.
+    if !(bundle.shares_machine() && bundle.joins) {
+        config.set("node", "genesis", in_etc("genesis.toml"))?;
+        config.set_relays(&bundle.relays)?;
+    }
+    config.set("relay", "secret", in_etc("relay.secret"))
+}
+
+/// Returns the socket that the relay will listen on. A configured wildcard address with the wanted port is kept.
+fn configure_relay(config: &mut ConfigFile, etc: &Path, wanted: SocketAddr) -> Result<SocketAddr, Failure> {
+    let configured = config.get("relay", "listen").and_then(|listen| listen.parse::<SocketAddr>().ok());
+    let listen = match configured {
+        Some(socket) if socket.ip().is_unspecified() && socket.port() == wanted.port() => socket,
+        _ => wanted,
+    };
+    config.set("relay", "listen", listen.to_string())?;
+    config.set("relay", "secret", etc.join("relay.secret").display().to_string())?;
+    Ok(listen)
 }
 
 fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
@@ -290,10 +297,4 @@ fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
         return Ok(());
     }
     replace_private(path, text.as_bytes(), Owner::Writer).map_err(|error| unwritable(path, &error))
-}
-
-/// The entries of a directory, except for the one that a new file system has.
-pub fn entries(dir: &Path) -> impl Iterator<Item = PathBuf> {
-    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths.filter(|path| !path.ends_with("lost+found"))
 }

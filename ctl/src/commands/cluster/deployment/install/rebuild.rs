@@ -1,19 +1,18 @@
 //! `cluster install --rebuild`: stops this machine's old member and sets its files aside. Nothing is deleted.
 
-use std::fs::{self, DirBuilder};
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
+use std::fs;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use raftbank_client::NodeClient;
-use raftbank_os::file::{parent_dir, sync_dir};
 use raftbank_os::time::{now_ms, utc_seconds};
 use raftbank_wire::inquiry::Inquiry;
 
-use super::plan::{Plan, entries, is_node_file};
-use super::{Options, Restore, network};
-use crate::commands::cluster::deployment::bundle::unwritable;
+use super::data_dir::{ASIDE, entries, is_node_file, set_aside, with_suffix};
+use super::plan::Plan;
+use super::{Options, network};
+use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
 use crate::commands::cluster::deployment::config::ETC;
 use crate::commands::cluster::deployment::relays::member_list;
 use crate::commands::cluster::deployment::systemd::{self, GATEWAY, NODE, RELAY};
@@ -24,8 +23,6 @@ use crate::output::describe::bytes;
 use crate::output::note;
 use crate::prompt;
 
-/// Follows the name of whatever is set aside, and precedes the time.
-pub const ASIDE: &str = ".old-";
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bounds the walk through the old data directory, whose disk may be failing.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -38,6 +35,15 @@ struct OldMember<'a> {
     unit: &'a str,
     socket: &'a Path,
     data_dir: &'a Path,
+}
+
+/// What this machine still has from a cluster other than the bundle's.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Leftovers {
+    Nothing,
+    /// The relay serves the cluster from before a refound, which has the same secret.
+    Relay,
+    RelayAndSecret,
 }
 
 /// Clears the machine for the bundle, unless its member is still in use or the bundle cannot be installed. Returns the new
@@ -53,67 +59,69 @@ pub(super) async fn clear(
     if (has_other_secret || !bundle.shares_machine()) && !instances(Path::new("/")).is_empty() {
         return Ok(None);
     }
-    // A refound keeps the secret. Another relay must then show that the bundle is current, and this relay outdated.
-    let has_other_relay = bundle.relays.iter().any(|relay| *relay != bundle.address) && !bundle.shares_machine();
-    let has_foreign_relay =
-        has_other_secret || bundle.joins && has_other_relay && member_list::is_foreign(&inquiry.cluster_id)?;
+    let leftovers = Leftovers::find(bundle, inquiry, has_other_secret)?;
     let old = OldMember::of(plan);
+
     note("checking that this machine can be rebuilt");
-    old.check_not_in_use(plan, inquiry, has_foreign_relay).await?;
-    if !bundle.shares_machine() {
-        plan.check_no_data_besides(Path::new("/"), old.data_dir)?;
+    old.check_not_in_use(plan, inquiry, leftovers).await?;
+    check_files(plan, old.data_dir, options)?;
+    let _relay_port = check_network(plan, inquiry, leftovers, options).await?;
+    confirm_space(old.data_dir, options)?;
+
+    old.stop().await?;
+    let suffix = format!("{ASIDE}{}", utc_seconds(now_ms()).replace(['-', ':'], ""));
+    let old_data = old.set_files_aside(plan, &suffix)?;
+    leftovers.clear(bundle, inquiry, &suffix).await?;
+    Ok(old_data)
+}
+
+/// Fails if other ledger data would remain, or if the installation needs a file in the old data directory.
+fn check_files(plan: &Plan<'_>, old_dir: &Path, options: &Options<'_>) -> Result<(), Failure> {
+    if !plan.bundle.shares_machine() {
+        plan.check_no_data_besides(Path::new("/"), old_dir)?;
     }
-    for input in options.copy.into_iter().chain(options.restore.as_ref().map(Restore::dir)) {
-        check_outside(old.data_dir, input)?;
+    if let Some(copy) = options.copy {
+        check_outside(old_dir, copy)?;
     }
+    if let Some(restore) = &options.restore {
+        check_outside(old_dir, restore.dir())?;
+    }
+    Ok(())
+}
+
+/// Checks the ports, and that the new member has not run before. Returns a listener on the relay's port, if that
+/// port was free.
+async fn check_network(
+    plan: &Plan<'_>,
+    inquiry: &Inquiry,
+    leftovers: Leftovers,
+    options: &Options<'_>,
+) -> Result<Option<TcpListener>, Failure> {
     network::check_port(plan.gateway_socket, GATEWAY).await?;
     let listener = network::check_port(plan.relay_socket, RELAY).await?;
     if !options.is_local_bundle {
+        let mut asked = plan.bundle.clone();
         // Until it is reset, this machine's relay would refuse a member of another cluster.
-        let mut asked = bundle.clone();
-        asked.relays.retain(|relay| !has_foreign_relay || *relay != bundle.address);
+        if leftovers.has_relay() {
+            asked.relays.retain(|relay| *relay != plan.bundle.address);
+        }
         network::check_unknown(&asked, inquiry, listener.as_ref()).await?;
     }
-    // `cluster recover` has put this into its own question.
-    if let Some(warning) = lack_of_space(old.data_dir).filter(|_| !options.is_local_bundle) {
-        note(&format!("warning: {warning}"));
-        if !options.yes && prompt::is_declined("Rebuild anyway?", false) {
-            return Err(prompt::cancelled());
-        }
-    }
+    Ok(listener)
+}
 
-    note(&format!("stopping {}", old.unit));
-    systemd::control(&["stop", old.unit]).await?;
-    // This fails for a unit that has never run, which has no failure to forget.
-    let _ = systemd::control(&["reset-failed", old.unit]).await;
-    let suffix = format!("{ASIDE}{}", utc_seconds(now_ms()).replace(['-', ':'], ""));
-    let mut kept = None;
-    // Even without data, because the data disk may merely be unmounted.
-    if plan.key_file.exists() {
-        let key = with_suffix(&plan.key_file, &suffix);
-        fs::copy(&plan.key_file, &key).map_err(|error| unwritable(&key, &error))?;
+/// Asks the operator whether to go on if the disk may fill up.
+fn confirm_space(old_dir: &Path, options: &Options<'_>) -> Result<(), Failure> {
+    let Some(warning) = lack_of_space(old_dir) else { return Ok(()) };
+    // `cluster recover` has put this warning into its own question.
+    if options.is_local_bundle {
+        return Ok(());
     }
-    // The new member needs an empty directory, whoever has left files there.
-    let is_in_the_way = old.data_dir == plan.data_dir && entries(old.data_dir).next().is_some();
-    if old.has_files() || is_in_the_way {
-        let aside = set_aside(old.data_dir, &suffix).map_err(|error| unwritable(old.data_dir, &error))?;
-        note(&format!("moved the old data of {} to {}", old.name, aside.display()));
-        kept = Some(aside);
+    note(&format!("warning: {warning}"));
+    if !options.yes && prompt::is_declined("Rebuild anyway?", false) {
+        return Err(prompt::cancelled());
     }
-    if has_foreign_relay {
-        // The installation enables them again if the new cluster needs them.
-        systemd::control(&["disable", "--now", "--quiet", GATEWAY, RELAY]).await?;
-        if bundle.joins {
-            member_list::reassign(&inquiry.cluster_id)?;
-        } else {
-            member_list::delete()?;
-        }
-    }
-    if has_other_secret {
-        let secret = Path::new(ETC).join("relay.secret");
-        fs::rename(&secret, with_suffix(&secret, &suffix)).map_err(|error| unwritable(&secret, &error))?;
-    }
-    Ok(kept)
+    Ok(())
 }
 
 /// Fails if an input of the installation would be set aside with the data directory.
@@ -130,15 +138,52 @@ pub fn check_outside(data_dir: &Path, input: &Path) -> Result<(), Failure> {
 pub fn lack_of_space(data_dir: &Path) -> Option<String> {
     let free = free_bytes(data_dir)?;
     let (used, _) = disk_usage(data_dir, Instant::now() + MEASURE_TIMEOUT);
-    (free < used).then(|| {
-        format!(
-            "the old data in {} takes {} and is kept, but only {} are free for the new data. The disk may fill up, \
-             unless you enlarge it or move the old data to another disk",
-            data_dir.display(),
-            bytes(used),
-            bytes(free)
-        )
-    })
+    if free >= used {
+        return None;
+    }
+    Some(format!(
+        "the old data in {} takes {} and is kept, but only {} are free for the new data. The disk may fill up, \
+         unless you enlarge it or move the old data to another disk",
+        data_dir.display(),
+        bytes(used),
+        bytes(free)
+    ))
+}
+
+impl Leftovers {
+    fn find(bundle: &Bundle, inquiry: &Inquiry, has_other_secret: bool) -> Result<Self, Failure> {
+        if has_other_secret {
+            return Ok(Self::RelayAndSecret);
+        }
+        // A refound keeps the secret. Another relay must then show that the bundle is current, and this relay outdated.
+        let has_other_relay = bundle.relays.iter().any(|relay| *relay != bundle.address) && !bundle.shares_machine();
+        if bundle.joins && has_other_relay && member_list::is_foreign(&inquiry.cluster_id)? {
+            return Ok(Self::Relay);
+        }
+        Ok(Self::Nothing)
+    }
+
+    fn has_relay(self) -> bool {
+        self != Self::Nothing
+    }
+
+    /// Makes the relay forget the other cluster, and sets that cluster's secret aside.
+    async fn clear(self, bundle: &Bundle, inquiry: &Inquiry, suffix: &str) -> Result<(), Failure> {
+        if self.has_relay() {
+            // The installation enables them again if the new cluster needs them.
+            systemd::control(&["disable", "--now", "--quiet", GATEWAY, RELAY]).await?;
+            if bundle.joins {
+                member_list::reassign(&inquiry.cluster_id)?;
+            } else {
+                member_list::delete()?;
+            }
+        }
+        if self == Self::RelayAndSecret {
+            let secret = Path::new(ETC).join("relay.secret");
+            fs::rename(&secret, with_suffix(&secret, suffix)).map_err(|error| unwritable(&secret, &error))?;
+        }
+        Ok(())
+    }
 }
 
 impl<'a> OldMember<'a> {
@@ -154,15 +199,12 @@ impl<'a> OldMember<'a> {
         entries(self.data_dir).any(|path| is_node_file(&path))
     }
 
-    async fn check_not_in_use(
-        &self,
-        plan: &Plan<'_>,
-        inquiry: &Inquiry,
-        has_foreign_relay: bool,
-    ) -> Result<(), Failure> {
+    async fn check_not_in_use(&self, plan: &Plan<'_>, inquiry: &Inquiry, leftovers: Leftovers) -> Result<(), Failure> {
         let status = NodeClient::new(self.socket, STATUS_TIMEOUT).status().await;
-        let is_other_cluster =
-            status.as_ref().map_or(has_foreign_relay, |status| status.cluster_id != inquiry.cluster_id);
+        let is_other_cluster = match &status {
+            Ok(status) => status.cluster_id != inquiry.cluster_id,
+            Err(_) => leftovers.has_relay(),
+        };
         let Self { name, unit, .. } = self;
         let new = plan.bundle.node.as_str();
         let refuse = |why: String, hint: String| {
@@ -194,41 +236,29 @@ impl<'a> OldMember<'a> {
             _ => Ok(()),
         }
     }
-}
 
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
-}
+    async fn stop(&self) -> Result<(), Failure> {
+        note(&format!("stopping {}", self.unit));
+        systemd::control(&["stop", self.unit]).await?;
+        // This fails for a unit that has never run, which has no failure to forget.
+        let _ = systemd::control(&["reset-failed", self.unit]).await;
+        Ok(())
+    }
 
-/// Moves a data directory within its file system, which takes no time and no space. Returns its new place.
-fn set_aside(configured: &Path, suffix: &str) -> io::Result<PathBuf> {
-    let dir = configured.canonicalize()?;
-    let old = dir.metadata()?;
-    let aside = with_suffix(&dir, suffix);
-    match fs::rename(&dir, &aside) {
-        Err(error) if error.kind() == ErrorKind::ResourceBusy => return empty_mount_point(&dir, suffix),
-        moved => moved?,
+    /// Copies the key and moves the data directory. Returns the new place of that directory, if there was one.
+    fn set_files_aside(&self, plan: &Plan<'_>, suffix: &str) -> Result<Option<PathBuf>, Failure> {
+        // The key is kept even without data, because the data disk may merely be unmounted.
+        if plan.key_file.exists() {
+            let key = with_suffix(&plan.key_file, suffix);
+            fs::copy(&plan.key_file, &key).map_err(|error| unwritable(&key, &error))?;
+        }
+        // The new member needs an empty directory, whoever has left files there.
+        let is_in_the_way = self.data_dir == plan.data_dir && entries(self.data_dir).next().is_some();
+        if !self.has_files() && !is_in_the_way {
+            return Ok(None);
+        }
+        let aside = set_aside(self.data_dir, suffix).map_err(|error| unwritable(self.data_dir, &error))?;
+        note(&format!("moved the old data of {} to {}", self.name, aside.display()));
+        Ok(Some(aside))
     }
-    // The service could not create the directory there.
-    if configured.is_symlink() || parent_dir(&dir).metadata()?.uid() != old.uid() {
-        DirBuilder::new().mode(0o750).create(&dir)?;
-        chown(&dir, Some(old.uid()), Some(old.gid()))?;
-    }
-    sync_dir(parent_dir(&dir)).map(|()| aside)
-}
-
-/// A mount point cannot be renamed. `lost+found` is the one entry that a new data directory may have.
-fn empty_mount_point(dir: &Path, suffix: &str) -> io::Result<PathBuf> {
-    let aside = dir.join(format!("lost+found/data{suffix}"));
-    DirBuilder::new().recursive(true).mode(0o700).create(&aside)?;
-    let mut paths: Vec<_> = entries(dir).collect();
-    // Last, so that a repeated run still recognizes the directory.
-    paths.sort_by_key(|path| path.ends_with("meta"));
-    for path in &paths {
-        fs::rename(path, aside.join(path.file_name().unwrap_or_default()))?;
-    }
-    [&aside, parent_dir(&aside), dir].into_iter().try_for_each(sync_dir)?;
-    Ok(aside)
 }

@@ -1,6 +1,6 @@
 //! The end of an installation: the cluster's state and the next steps.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raftbank_api::{MemberPart, StatusReply};
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::plan::Plan;
+use crate::commands::cluster::deployment::bundle::Bundle;
 use crate::commands::cluster::deployment::next_steps;
 use crate::commands::cluster::restore::shell_path;
 use crate::commands::cluster::status;
@@ -20,6 +21,12 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long members that are connected get to elect a leader, and a new one to catch up.
 const SETTLE_WAIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The steps once every member of a new cluster is installed.
+const AFTER_LAST_FOUNDER: [&str; 3] = [
+    "check this machine: bankctl doctor",
+    "create a token for the web UI and the HTTP API: raftbank-httpd token add NAME --role pay",
+    "copy /var/backups/raftbank off-site (backup.md)",
+];
 const AFTER_RESTORE: [&str; 4] = [
     "settle dropped payments, repeat dropped freezes and revocations, then let clients in: systemctl enable --now raftbank-httpd",
     "add the other members: bankctl cluster add NAME=ADDRESS",
@@ -49,80 +56,110 @@ pub async fn wait_until_caught_up(plan: &Plan<'_>) -> Result<(), Failure> {
 
 /// Waits briefly for the new nodes to settle. `old_data` is where `--rebuild` has put the previous data directory.
 pub async fn observe(plans: &[Plan<'_>], units: Vec<String>, old_data: Option<PathBuf>) -> Result<Report, Failure> {
-    let plan = &plans[0];
-    let bundle = plan.bundle;
-    let names: Vec<&str> = plans.iter().map(|plan| plan.bundle.node.as_str()).collect();
-    let part =
-        |status: &StatusReply, plan: &Plan<'_>| membership::member(status, &plan.bundle.node).map(|own| own.part);
-    let have_joined = |status: &StatusReply| {
-        plans.iter().all(|plan| part(status, plan).is_some_and(|part| part != MemberPart::Joining))
-    };
-    let node = NodeClient::of_any(vec![plan.node_socket.clone()], STATUS_TIMEOUT);
+    let status = wait_until_settled(plans).await?;
+    let summary = summary(plans, &status);
+    let next = remaining_steps(plans, &status, old_data.as_deref());
+    Ok(Report { status, units, summary, next, old_data })
+}
+
+/// Returns the first node's status once it has settled, or as it is after [`SETTLE_WAIT`].
+async fn wait_until_settled(plans: &[Plan<'_>]) -> Result<StatusReply, Failure> {
+    let node = NodeClient::of_any(vec![plans[0].node_socket.clone()], STATUS_TIMEOUT);
     let deadline = Instant::now() + SETTLE_WAIT;
-    let status = loop {
+    loop {
         let status = node.status().await?;
-        let have_met = status.members.iter().all(|other| other.reachable || !names.contains(&other.id.as_str()));
-        let is_serving = status.leader.is_some() && have_joined(&status);
-        let awaits_other_machines = !has_quorum(&status) && !bundle.joins;
-        let is_settled = have_met && (is_serving || awaits_other_machines);
-        if is_settled || Instant::now() >= deadline {
-            break status;
+        if is_settled(plans, &status) || Instant::now() >= deadline {
+            return Ok(status);
         }
         sleep(POLL_INTERVAL).await;
-    };
-    let mut next = Vec::new();
-    let installed = format!("{} {} installed", names.join(", "), if names.len() == 1 { "is" } else { "are" });
-    let missing: Vec<&str> = status.members.iter().filter(|other| !other.reachable).map(|other| &*other.id).collect();
-    let summary = match &status.leader {
-        _ if !have_joined(&status) => {
-            next.push("follow it with: bankctl status".to_owned());
-            format!("{installed}. A new member becomes a voter once it has copied the ledger.")
-        }
-        _ if part(&status, plan) == Some(MemberPart::Learner) => {
-            format!("{installed} as a learner, which copies the ledger and does not vote.")
-        }
-        Some(leader) => format!("{installed}. The cluster is serving, and {leader} is its leader."),
-        None => format!("{installed}. The cluster serves once a quorum of its members is connected."),
-    };
-    if bundle.shares_machine() {
-        next.extend(missing.iter().map(|name| {
-            format!("{name} is not reachable: install {name}.bundle here too, or see systemctl status raftbankd@{name}")
-        }));
-    } else if !missing.is_empty() {
-        let missing = missing.join(", ");
-        next.push(format!(
-            "not reachable yet: {missing}. If a member is not set up yet, run on its machine: bankctl cluster install \
-             NAME.bundle"
-        ));
-        next.push("if a member is set up but stays unreachable, run bankctl doctor there".to_owned());
     }
-    for step in plans.iter().flat_map(|plan| &plan.bundle.next) {
-        if !next.contains(step) {
-            next.push(step.clone());
-        }
-    }
-    next.push(match bundle.shares_machine() {
-        true => "delete any copies of the bundles".to_owned(),
-        false => format!("delete the original of {}.bundle, and any other copy", bundle.node),
-    });
-    next.extend(
-        old_data
-            .iter()
-            .map(|dir| format!("once you no longer need the old data as evidence: rm -r {}", shell_path(dir))),
-    );
-    if plan.is_restored() {
-        next.extend(AFTER_RESTORE.map(str::to_owned));
-    } else if missing.is_empty() && !bundle.joins {
-        next.push("check this machine: bankctl doctor".to_owned());
-        next.push("create a token for the web UI and the HTTP API: raftbank-httpd token add NAME --role pay".into());
-        next.push("copy /var/backups/raftbank off-site (backup.md)".to_owned());
-    }
-    Ok(Report { status, units, summary, next, old_data })
+}
+
+/// Whether the installed nodes have come as far as they can without another installation.
+fn is_settled(plans: &[Plan<'_>], status: &StatusReply) -> bool {
+    let names = names(plans);
+    let have_met = status.members.iter().all(|other| other.reachable || !names.contains(&other.id.as_str()));
+    let is_serving = status.leader.is_some() && have_joined(plans, status);
+    let awaits_other_machines = !has_quorum(status) && !plans[0].bundle.joins;
+    have_met && (is_serving || awaits_other_machines)
+}
+
+fn names<'a>(plans: &[Plan<'a>]) -> Vec<&'a str> {
+    plans.iter().map(|plan| plan.bundle.node.as_str()).collect()
+}
+
+fn part(plan: &Plan<'_>, status: &StatusReply) -> Option<MemberPart> {
+    membership::member(status, &plan.bundle.node).map(|own| own.part)
+}
+
+fn have_joined(plans: &[Plan<'_>], status: &StatusReply) -> bool {
+    plans.iter().all(|plan| part(plan, status).is_some_and(|part| part != MemberPart::Joining))
 }
 
 fn has_quorum(status: &StatusReply) -> bool {
     let voters = || status.members.iter().filter(|member| member.part == MemberPart::Voter);
     2 * voters().filter(|member| member.reachable).count() > voters().count()
+}
+
+fn summary(plans: &[Plan<'_>], status: &StatusReply) -> String {
+    let installed = format!("{} {} installed", names(plans).join(", "), if plans.len() == 1 { "is" } else { "are" });
+    if !have_joined(plans, status) {
+        format!("{installed}. A new member becomes a voter once it has copied the ledger.")
+    } else if part(&plans[0], status) == Some(MemberPart::Learner) {
+        format!("{installed} as a learner, which copies the ledger and does not vote.")
+    } else if let Some(leader) = &status.leader {
+        format!("{installed}. The cluster is serving, and {leader} is its leader.")
+    } else {
+        format!("{installed}. The cluster serves once a quorum of its members is connected.")
+    }
+}
+
+fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, old_data: Option<&Path>) -> Vec<String> {
+    let bundle = plans[0].bundle;
+    let mut next = Vec::new();
+    if !have_joined(plans, status) {
+        next.push("follow it with: bankctl status".to_owned());
+    }
+    let missing: Vec<&str> = status.members.iter().filter(|other| !other.reachable).map(|other| &*other.id).collect();
+    next.extend(steps_for_missing_members(bundle, &missing));
+    for step in plans.iter().flat_map(|plan| &plan.bundle.next) {
+        if !next.contains(step) {
+            next.push(step.clone());
+        }
+    }
+    if bundle.shares_machine() {
+        next.push("delete any copies of the bundles".to_owned());
+    } else {
+        next.push(format!("delete the original of {}.bundle, and any other copy", bundle.node));
+    }
+    if let Some(dir) = old_data {
+        next.push(format!("once you no longer need the old data as evidence: rm -r {}", shell_path(dir)));
+    }
+    if plans[0].is_restored() {
+        next.extend(AFTER_RESTORE.map(str::to_owned));
+    } else if missing.is_empty() && !bundle.joins {
+        next.extend(AFTER_LAST_FOUNDER.map(str::to_owned));
+    }
+    next
+}
+
+fn steps_for_missing_members(bundle: &Bundle, missing: &[&str]) -> Vec<String> {
+    let mut steps = Vec::new();
+    if bundle.shares_machine() {
+        for name in missing {
+            steps.push(format!(
+                "{name} is not reachable: install {name}.bundle here too, or see systemctl status raftbankd@{name}"
+            ));
+        }
+    } else if !missing.is_empty() {
+        let missing = missing.join(", ");
+        steps.push(format!(
+            "not reachable yet: {missing}. If a member is not set up yet, run on its machine: bankctl cluster install \
+             NAME.bundle"
+        ));
+        steps.push("if a member is set up but stays unreachable, run bankctl doctor there".to_owned());
+    }
+    steps
 }
 
 impl Report {

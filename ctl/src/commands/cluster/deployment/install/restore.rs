@@ -37,10 +37,12 @@ impl Restore {
         }
         Backup::newest(dir)?;
         let given = &args.bundles[0];
-        let file = given.canonicalize().ok().filter(|file| file.is_file() && !files::is_stdin(given));
+        let file = match given.canonicalize() {
+            Ok(file) if file.is_file() && !files::is_stdin(given) => shell_path(&file),
+            _ => format!("{}.bundle", bundle.node),
+        };
         let command = format!(
-            "bankctl cluster install {}{} --restore {}{}",
-            file.map_or_else(|| format!("{}.bundle", bundle.node), |file| shell_path(&file)),
+            "bankctl cluster install {file}{} --restore {}{}",
             if args.nat { " --nat" } else { "" },
             shell_path(dir),
             args.source.for_shell()?
@@ -60,7 +62,7 @@ impl Restore {
     }
 
     /// Records the command, for `status`, `doctor` and [`refuse_new_ledger`].
-    pub(super) fn remember(&self, etc: &Path) -> Result<(), Failure> {
+    pub(super) fn save_command(&self, etc: &Path) -> Result<(), Failure> {
         let path = command_file(etc);
         let line = format!("{}\n", self.command);
         replace(&path, line.as_bytes(), Some(0o644), Owner::Writer).map_err(|error| unwritable(&path, &error))

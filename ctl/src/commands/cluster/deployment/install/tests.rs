@@ -197,7 +197,7 @@ fn begun_restore_refuses_a_new_ledger_and_names_its_whole_command() {
     let copy = root.join("a copy");
     put(&copy, "000001/manifest.toml", "");
     let args = parse(&["-", "--nat", "--restore", copy.to_str().unwrap(), "--keys=/k", "--to=2020-01-31"]);
-    Restore::for_install(&bundle, &copy, &args).unwrap().remember(&etc).unwrap();
+    Restore::for_install(&bundle, &copy, &args).unwrap().save_command(&etc).unwrap();
     let refusal = refuse_new_ledger(&etc, &data).unwrap_err();
     let command = format!("n2.bundle --nat --restore '{}' --keys /k --to 2020-01-31T23:59:59.999Z", copy.display());
     assert_eq!(refusal.code, "restore_unfinished", "{refusal:?}");
