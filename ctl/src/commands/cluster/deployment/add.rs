@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::{MemberPart, codes};
+use raftbank_api::{MemberPart, StatusReply, codes};
 use raftbank_client::NodeClient;
 use raftbank_frontend::replacement::{Replacement, Step};
 use raftbank_ledger::{MemberKey, NodeName};
@@ -74,6 +74,18 @@ pub enum Purpose {
     Replace { old: NodeName, yes: bool },
 }
 
+impl Purpose {
+    /// Whether the new member is to become a voter.
+    fn votes(&self, status: &StatusReply) -> bool {
+        match self {
+            Self::Add { is_learner } => !is_learner,
+            Self::Replace { old, .. } => {
+                membership::member(status, old).is_none_or(|old| old.part != MemberPart::Learner)
+            }
+        }
+    }
+}
+
 fn member_name(text: &str) -> Result<NodeName, String> {
     NodeName::parse(text).map_err(|error| format!("expected a member's name: {error}"))
 }
@@ -142,78 +154,136 @@ pub async fn write_bundle(
     purpose: Purpose,
     path: &Path,
 ) -> Result<Bundle, Failure> {
-    let (old, learner, yes) = match purpose {
-        Purpose::Add { is_learner } => (None, is_learner, false),
-        Purpose::Replace { old, yes } => (Some(old), false, yes),
-    };
-    let Placement { name, address } = &args.member;
-    // First, because a membership change cannot be undone.
+    // The file is reserved first, because a membership change cannot be undone.
     let file = NewFile::reserve(path)?;
-    let status = membership::leader_status(node).await?;
-    let predecessor = old.as_ref().and_then(|old| membership::member(&status, old));
-    let votes = !learner && predecessor.is_none_or(|old| old.part != MemberPart::Learner);
-    // Adding a name again already replaces its member.
-    let old = old.filter(|old| old != name);
-    if let Some(old) = old.as_ref().filter(|_| predecessor.is_none()) {
-        return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
-            .hint(format!("if the old member was removed already, run: bankctl cluster add {name}={address}")));
-    }
-    let is_member = |name: &NodeName| status.members.iter().any(|other| other.id == name.as_str());
     let key = bundle::new_key();
-    let public = MemberKey(key.verifier().public());
-    let mut leaves_first = false;
-    if let Some(old) = &old {
-        let mut seats = membership::checked_seats(node, &status).await?;
-        // The bundle has a new key, so a member of the same name is not the successor.
-        seats.retain(|seat| seat.name != name.as_str());
-        leaves_first = Replacement { old: old.as_str(), new: name.as_str(), votes }.next_step(&seats) == Step::Remove;
-        membership::check_successor(&status, old, name, public, leaves_first, args.force)?;
-        membership::confirm_choice(&seats, old, Overrides { force: args.force, yes })?;
-    }
+    let addition = Addition::plan(node, args, purpose, MemberKey(key.verifier().public())).await?;
     let is_configured = gateway_tokens(Path::new(GATEWAY_CONFIG)).is_ok_and(|gateway| gateway.uses_cluster);
     let uses_cluster_tokens = is_configured || cluster_has_tokens(node, true).await?;
     one_machine::check_arrival(node, &args.member).await?;
-    members::prepare(node, address).await?;
+    members::prepare(node, &args.member.address).await?;
 
-    let mut afterwards = Vec::new();
-    match &old {
-        Some(old) if !leaves_first => {
-            let ready = if votes { "as a voter" } else { "at the current height" };
-            afterwards.push(format!("once bankctl member lists {name} {ready}: bankctl member remove {old}"));
-        }
-        Some(old) => {
-            membership::refuse_on_own_node(node, old).await?;
-            membership::remove(node, old, None, args.force).await?;
-            note(&membership::removed_first(&status, old));
-        }
-        None => {}
-    }
-    membership::add(node, name, public, votes, args.force).await?;
-    if votes && membership::member(&status, name).is_some_and(|member| member.part == MemberPart::Learner) {
-        note(&format!(
-            "warning: {name} was a learner, and will become a voter. To keep a learner, delete its bundle and run: \
-             bankctl cluster add {name}={address} --learner"
-        ));
-    }
-    let replaces = old.as_ref().or(is_member(name).then_some(name)).map(NodeName::as_str);
-    let enlisted = members::enlist(node, Arrival { member: &args.member, replaces, has_relay: false }).await;
-    let flag = if votes { "" } else { " --learner" };
-    let again = format!("{name} was added, but has no bundle yet: bankctl cluster add {name}={address}{flag}");
-    let (cluster, advice) = enlisted.map_err(|failure| failure.hint(again))?;
-    afterwards.extend(advice);
+    addition.change_members().await?;
+    let (cluster, relay_advice) = addition.update_relays().await?;
+
     let (member, relays) = bundled(&cluster, &args.member);
-    let text = node.invite(name.as_str()).await?;
+    let text = node.invite(member.name.as_str()).await?;
     let secret = Join::parse(&text).map_err(|error| Failure::internal(error.to_string()))?.secret;
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
-    afterwards.push(match votes {
-        true => "anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD > NEW".into(),
-        false => format!("when a voter fails, {name} takes over with: bankctl member replace VOTER {name}"),
-    });
-    afterwards.extend(old.iter().filter(|_| bundle.shares_machine()).map(one_machine::retire_step));
     bundle.cluster_tokens = uses_cluster_tokens;
-    bundle.next = afterwards;
+    bundle.next = addition.steps_after_install(&bundle, relay_advice);
     file.write(&bundle.to_text())?;
     Ok(bundle)
+}
+
+/// The membership change that adds one member.
+struct Addition<'a> {
+    node: &'a NodeClient,
+    args: &'a NewMember,
+    key: MemberKey,
+    votes: bool,
+    predecessor: Option<Predecessor>,
+    /// The leader's status before the change.
+    status: StatusReply,
+}
+
+/// The member of another name that the new one replaces.
+struct Predecessor {
+    name: NodeName,
+    /// It is removed before the new member is added. Otherwise, the operator removes it later.
+    leaves_first: bool,
+}
+
+impl<'a> Addition<'a> {
+    /// Decides the new member's role and when its predecessor leaves. Changes nothing.
+    async fn plan(
+        node: &'a NodeClient,
+        args: &'a NewMember,
+        purpose: Purpose,
+        key: MemberKey,
+    ) -> Result<Self, Failure> {
+        let status = membership::leader_status(node).await?;
+        let mut addition = Self { node, args, key, votes: purpose.votes(&status), predecessor: None, status };
+        // Adding a name again already replaces its member.
+        if let Purpose::Replace { old, yes } = purpose
+            && old != args.member.name
+        {
+            addition.predecessor = Some(addition.plan_replacement(old, yes).await?);
+        }
+        Ok(addition)
+    }
+
+    /// Checks that the new member can replace `old`, and asks the operator if that looks like a mistake.
+    async fn plan_replacement(&self, old: NodeName, yes: bool) -> Result<Predecessor, Failure> {
+        let Placement { name, address } = &self.args.member;
+        let force = self.args.force;
+        if membership::member(&self.status, &old).is_none() {
+            return Err(Failure::usage("unknown_member", format!("{old} is not a member"))
+                .hint(format!("if the old member was removed already, run: bankctl cluster add {name}={address}")));
+        }
+        let mut seats = membership::checked_seats(self.node, &self.status).await?;
+        // The bundle has a new key, so a member of the same name is not the successor.
+        seats.retain(|seat| seat.name != name.as_str());
+        let replacement = Replacement { old: old.as_str(), new: name.as_str(), votes: self.votes };
+        let leaves_first = replacement.next_step(&seats) == Step::Remove;
+        membership::check_successor(&self.status, &old, name, self.key, leaves_first, force)?;
+        membership::confirm_choice(&seats, &old, Overrides { force, yes })?;
+        Ok(Predecessor { name: old, leaves_first })
+    }
+
+    async fn change_members(&self) -> Result<(), Failure> {
+        let Placement { name, address } = &self.args.member;
+        if let Some(Predecessor { name: old, leaves_first: true }) = &self.predecessor {
+            membership::refuse_on_own_node(self.node, old).await?;
+            membership::remove(self.node, old, None, self.args.force).await?;
+            note(&membership::removed_first(&self.status, old));
+        }
+        membership::add(self.node, name, self.key, self.votes, self.args.force).await?;
+        let was_learner = membership::member(&self.status, name).is_some_and(|old| old.part == MemberPart::Learner);
+        if self.votes && was_learner {
+            note(&format!(
+                "warning: {name} was a learner, and will become a voter. To keep a learner, delete its bundle and run: \
+                 bankctl cluster add {name}={address} --learner"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Updates the relay list. Returns the result, and the step for members that did not take it.
+    async fn update_relays(&self) -> Result<(Cluster, Option<String>), Failure> {
+        let member = &self.args.member;
+        let Placement { name, address } = member;
+        let replaces = match &self.predecessor {
+            Some(old) => Some(old.name.as_str()),
+            None => membership::member(&self.status, name).map(|namesake| namesake.id.as_str()),
+        };
+        members::enlist(self.node, Arrival { member, replaces, has_relay: false }).await.map_err(|failure| {
+            let flag = if self.votes { "" } else { " --learner" };
+            failure.hint(format!("{name} was added, but has no bundle yet: bankctl cluster add {name}={address}{flag}"))
+        })
+    }
+
+    /// The steps that the bundle carries to its machine, where `cluster install` prints them.
+    fn steps_after_install(&self, bundle: &Bundle, relay_advice: Option<String>) -> Vec<String> {
+        let name = &self.args.member.name;
+        let mut steps = Vec::new();
+        if let Some(Predecessor { name: old, leaves_first: false }) = &self.predecessor {
+            let ready = if self.votes { "as a voter" } else { "at the current height" };
+            steps.push(format!("once bankctl member lists {name} {ready}: bankctl member remove {old}"));
+        }
+        steps.extend(relay_advice);
+        steps.push(if self.votes {
+            "anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD > NEW".to_owned()
+        } else {
+            format!("when a voter fails, {name} takes over with: bankctl member replace VOTER {name}")
+        });
+        if let Some(old) = &self.predecessor
+            && bundle.shares_machine()
+        {
+            steps.push(one_machine::retire_step(&old.name));
+        }
+        steps
+    }
 }
 
 /// Returns the new member with the port of its relay, and the relays for its bundle, working ones first.
@@ -223,6 +293,6 @@ fn bundled(cluster: &Cluster, member: &Placement) -> (Placement, Vec<Address>) {
     let address = own.filter(|own| own.host == member.address.host).unwrap_or_else(|| member.address.clone());
     let mut relays: Vec<Address> = cluster.listed().iter().filter_map(|relay| relay.address.parse().ok()).collect();
     relays.sort_by_key(|relay| !cluster.is_up(&relay.to_string()));
-    let relays = placement::for_bundle(&relays, &address);
+    let relays = placement::relays_for_bundle(&relays, &address);
     (Placement { name: member.name.clone(), address }, relays)
 }

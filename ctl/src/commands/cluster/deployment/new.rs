@@ -1,4 +1,7 @@
 //! `cluster new`: defines a cluster and writes its bundles, without contacting any machine.
+//!
+//! A bundle is the file from which one machine becomes a member. It holds that member's private key, the genesis file,
+//! and the relays' addresses and secret.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -55,6 +58,10 @@ pub struct NewArgs {
 }
 
 impl NewArgs {
+    fn bundle_path(&self, bundle: &Bundle) -> PathBuf {
+        self.dir.join(format!("{}.bundle", bundle.node))
+    }
+
     /// Whether several members share one machine.
     fn is_one_machine(&self) -> bool {
         self.members.len() > 1 && self.members.iter().all(|member| member.address.is_loopback())
@@ -63,12 +70,11 @@ impl NewArgs {
 
 pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     check(args)?;
-    let Definition { cluster_id, public_keys, relays, bundles } = define(args)?;
+    let definition = define(args)?;
 
-    let path = |bundle: &Bundle| args.dir.join(format!("{}.bundle", bundle.node));
     let keys_path = args.dir.join("keys.txt");
-    let mut files = vec![(keys_path.clone(), KeysBody::from(&public_keys).keys)];
-    files.extend(bundles.iter().map(|bundle| (path(bundle), bundle.to_text())));
+    let mut files = vec![(keys_path.clone(), KeysBody::from(&definition.public_keys).keys)];
+    files.extend(definition.bundles.iter().map(|bundle| (args.bundle_path(bundle), bundle.to_text())));
     write_all(&args.dir, &files)?;
     // The keys are public. A file system without modes may refuse this.
     let _ = fs::set_permissions(&keys_path, Permissions::from_mode(0o644));
@@ -77,21 +83,16 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     for warning in &warnings(args) {
         note(&format!("warning: {warning}"));
     }
-    let dir = args.dir.display();
+    print_result(out, args, &definition, &keys_path);
+    Ok(())
+}
+
+fn print_result(out: Out, args: &NewArgs, definition: &Definition, keys_path: &Path) {
+    let Definition { cluster_id, relays, bundles, .. } = definition;
     let expires = bundles[0].expires();
-    let mut next = vec![
-        "copy each bundle to its machine, and run there as root: bankctl cluster install NAME.bundle".to_owned(),
-        format!("delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"),
-        format!("keep {}: it verifies receipts and backups, unless you install with --restore", keys_path.display()),
-    ];
-    if args.is_one_machine() {
-        next.splice(..2, [one_machine::install_step(&format!("{dir}/*.bundle"))]);
-    } else if args.members.len() > 1 {
-        let relays: Vec<String> = relays.iter().map(Address::to_string).collect();
-        next.insert(0, format!("make sure that every member can reach the relays by TCP: {}", relays.join(", ")));
-    }
+    let next = remaining_steps(args, relays, keys_path);
     let member = |bundle: &Bundle| {
-        let file = path(bundle).display().to_string();
+        let file = args.bundle_path(bundle).display().to_string();
         let relay = bundle.runs_relay();
         json!({ "id": bundle.node, "address": bundle.address, "relay": relay, "bundle": file })
     };
@@ -101,17 +102,40 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     });
     out.result(object, || {
         let rows = bundles.iter().map(|bundle| {
-            let relay = match bundle.runs_relay() {
-                true if args.is_one_machine() => "shared",
-                true => "yes",
-                false => "no",
+            let relay = if !bundle.runs_relay() {
+                "no"
+            } else if args.is_one_machine() {
+                "shared"
+            } else {
+                "yes"
             };
-            [bundle.node.to_string(), bundle.address.host.clone(), relay.to_owned(), path(bundle).display().to_string()]
+            let file = args.bundle_path(bundle).display().to_string();
+            [bundle.node.to_string(), bundle.address.host.clone(), relay.to_owned(), file]
         });
         let members = table(["MEMBER", "MACHINE", "RELAY", "BUNDLE"], rows);
         format!("cluster {cluster_id}\n\n{members}\n\nThe bundles expire at {expires}. {}", next_steps(&next))
     });
-    Ok(())
+}
+
+fn remaining_steps(args: &NewArgs, relays: &[Address], keys_path: &Path) -> Vec<String> {
+    let dir = args.dir.display();
+    let mut next = Vec::new();
+    if args.is_one_machine() {
+        next.push(one_machine::install_step(&format!("{dir}/*.bundle")));
+    } else {
+        if args.members.len() > 1 {
+            let relays: Vec<String> = relays.iter().map(Address::to_string).collect();
+            next.push(format!("make sure that every member can reach the relays by TCP: {}", relays.join(", ")));
+        }
+        next.push("copy each bundle to its machine, and run there as root: bankctl cluster install NAME.bundle".into());
+        next.push(format!(
+            "delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"
+        ));
+    }
+    // A restore gives the cluster a new id, which this keys file does not match.
+    let keys = keys_path.display();
+    next.push(format!("keep {keys}: it verifies receipts and backups, unless you install with --restore"));
+    next
 }
 
 /// The bundle that configures a machine for a restore. The ledger comes from the backup, so its genesis is not used.
@@ -144,7 +168,7 @@ fn define(args: &NewArgs) -> Result<Definition, Failure> {
     let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
     let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
 
-    let relay_count = if args.is_one_machine() { 1 } else { placement::wanted(args.members.len()) };
+    let relay_count = if args.is_one_machine() { 1 } else { placement::wanted_relay_count(args.members.len()) };
     let relay_hosts = args.members.iter().take(relay_count);
     let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
     let secret = Secret::new(rand::random()).to_text();
@@ -153,7 +177,14 @@ fn define(args: &NewArgs) -> Result<Definition, Failure> {
         // Whichever bundle is installed first sets up the shared relay.
         let address = if args.is_one_machine() { &relays[0] } else { &member.address };
         let member = &Placement { name: member.name.clone(), address: address.clone() };
-        Bundle::new(member, key, &placement::for_bundle(&relays, &member.address), &secret, &origin, args.lifetime)
+        Bundle::new(
+            member,
+            key,
+            &placement::relays_for_bundle(&relays, &member.address),
+            &secret,
+            &origin,
+            args.lifetime,
+        )
     };
     let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
     Ok(Definition { cluster_id, public_keys, relays, bundles })
@@ -215,6 +246,8 @@ fn warnings(args: &NewArgs) -> Vec<String> {
     warnings
 }
 
+/// The text of the genesis file. Its proof of work of 8 bits costs almost nothing; security rests on the members'
+/// signatures.
 fn genesis_file(args: &NewArgs, keys: &[SignerKey]) -> String {
     let dir = std::path::absolute(&args.dir).unwrap_or_default();
     let name = dir.file_name().and_then(|name| name.to_str()).filter(|name| name.len() <= NAME_BYTES_MAX);

@@ -2,27 +2,18 @@
 
 use std::path::Path;
 
-use raftbank_api::relay_list::{ListedRelay, is_loopback};
 use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
 
-use super::address::{Address, Placement};
+use super::address::Placement;
 use super::relays::Cluster;
+use super::relays::placement::is_one_machine;
 use crate::failure::Failure;
 use crate::local::paths::NodePaths;
 
 /// An instance of such a name would take the directory of the relay or the gateway, or the key or the socket of
 /// `raftbankd.service`.
 const RESERVED_NAMES: [&str; 4] = ["relay", "httpd", "node", "raftbankd.sock"];
-
-/// Whether a new member at `address` joins the others on their machine.
-pub fn is_joined(relays: &[ListedRelay], address: &Address) -> bool {
-    address.is_loopback() && is_one_machine(relays)
-}
-
-fn is_one_machine(relays: &[ListedRelay]) -> bool {
-    matches!(relays, [only] if is_loopback(&only.address))
-}
 
 /// Refuses a new member that could not be installed.
 pub async fn check_arrival(node: &NodeClient, member: &Placement) -> Result<(), Failure> {

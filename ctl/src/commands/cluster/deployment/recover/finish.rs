@@ -150,9 +150,9 @@ async fn own_address(node: &NodeClient, members: &Members) -> Result<Address, Fa
     let cluster = Cluster::read(node).await?;
     let old_relays = cluster.listed().iter().filter_map(|relay| relay.address.parse::<Address>().ok());
     let mut routes = old_relays.filter_map(|relay| machine::address_towards(&relay));
-    match routes.next().filter(|_| members.others.is_empty()) {
-        Some(address) => Ok(address),
-        None => Ok(members.own_placement()?.address),
+    match routes.next() {
+        Some(address) if members.others.is_empty() => Ok(address),
+        _ => Ok(members.own_placement()?.address),
     }
 }
 

@@ -34,12 +34,15 @@ pub fn check_refound(node: &LocalNode, members: &Members) -> Result<Vec<String>,
         let message = format!("this cluster spans several machines, so {} cannot have a loopback address", member.name);
         return Err(Failure::usage("bad_argument", message));
     }
-    let free = free_bytes(&node.data_dir).filter(|free| *free < FREE_BYTES_MIN);
-    let dir = node.data_dir.display();
-    let needed = bytes(FREE_BYTES_MIN);
-    Ok(Vec::from_iter(
-        free.map(|free| format!("only {} are free for {dir}. Make room for {needed} first", bytes(free))),
-    ))
+    let mut warnings = Vec::new();
+    if let Some(free) = free_bytes(&node.data_dir)
+        && free < FREE_BYTES_MIN
+    {
+        let dir = node.data_dir.display();
+        let needed = bytes(FREE_BYTES_MIN);
+        warnings.push(format!("only {} are free for {dir}. Make room for {needed} first", bytes(free)));
+    }
+    Ok(warnings)
 }
 
 /// Stops the node and refounds it. Unless `force` is set, `raftbankd` looks for a leader once more, because the old
@@ -91,7 +94,9 @@ pub fn half_refounded(is_ours: bool) -> Failure {
 /// Returns where the old data directory is kept.
 fn run_refound(out: Out, node: &LocalNode, force: bool) -> Result<PathBuf, Failure> {
     let mut command = node.raftbankd(&["--refound", "--recovering"])?;
-    command.args(force.then_some("--force"));
+    if force {
+        command.arg("--force");
+    }
     let (output, result) = raftbankd::wait(out, command, "not_refounded");
     result?;
     Ok(String::from_utf8_lossy(&output).trim_end_matches('\n').into())

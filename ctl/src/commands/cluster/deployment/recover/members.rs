@@ -13,6 +13,8 @@ use crate::commands::cluster::deployment::one_machine;
 use crate::commands::cluster::deployment::relays::machine;
 use crate::failure::Failure;
 
+const WRONG_MACHINE_HINT: &str = "name only the other members, or run this command on the machine that you meant";
+
 /// The members of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Members {
@@ -42,7 +44,7 @@ impl Members {
                 one_machine::check_name(name)?;
             } else if node.instance().is_some() {
                 let message = format!("this cluster runs on one machine, so {name} cannot be on {}", address.host);
-                return Err(Failure::usage("bad_argument", message).hint(format!("name it as {name}=127.0.0.1")));
+                return Err(bad_argument(message).hint(format!("name it as {name}=127.0.0.1")));
             }
         }
         Ok(members)
@@ -50,47 +52,30 @@ impl Members {
 
     /// `is_local` has an entry for each named member. `configured` is the name in this machine's configuration.
     fn split(named: &[Placement], is_local: &[bool], configured: &str, origin: Origin) -> Result<Self, Failure> {
-        let refuse = |message: String| Failure::usage("bad_argument", message);
-        let own = match origin {
+        let own_index = match origin {
             Origin::Member => named.iter().position(|member| member.name.as_str() == configured),
             Origin::Backup => is_local.iter().position(|is_local| *is_local),
         };
-        let mut others: Vec<Placement> = Vec::new();
+        let mut own = None;
+        let mut others = Vec::new();
         for (index, member) in named.iter().enumerate() {
-            let Placement { name, address } = member;
-            if named[..index].iter().any(|earlier| earlier.name == *name) {
-                return Err(refuse(format!("the name {name} is given twice")));
+            if named[..index].iter().any(|earlier| earlier.name == member.name) {
+                return Err(bad_argument(format!("the name {} is given twice", member.name)));
             }
-            if own == Some(index) && !is_local[index] {
-                return Err(refuse(format!(
-                    "{name} is this machine's member, but {} is not its address",
-                    address.host
-                ))
-                .hint("name only the other members, or run this command on the machine that you meant"));
+            if own_index == Some(index) {
+                check_own(member, is_local[index])?;
+                own = Some(member);
+            } else {
+                check_other(member, is_local[index], &others)?;
+                others.push(member.clone());
             }
-            if own == Some(index) {
-                continue;
-            }
-            if !address.is_loopback() && is_local[index] {
-                return Err(refuse(format!("{name} cannot be on {}, which is this machine", address.host))
-                    .hint("name only the other members, or run this command on the machine that you meant"));
-            }
-            if let Some(other) = others.iter().find(|other| other.address.host == address.host && !is_local[index]) {
-                return Err(refuse(format!("{} and {name} are both on {}", other.name, address.host)));
-            }
-            others.push(member.clone());
         }
-        if others.len() >= VOTERS_MAX {
-            return Err(refuse(format!("a cluster has at most {VOTERS_MAX} voters, this machine included")));
-        }
-        let own_address = own.map(|index| named[index].address.clone());
-        let is_remote = |member: &Placement| !member.address.is_loopback();
-        let has_loopback = !others.iter().all(is_remote) || own_address.as_ref().is_some_and(Address::is_loopback);
-        if has_loopback && others.iter().any(is_remote) {
-            return Err(refuse("other machines cannot reach a member on a loopback address".to_owned()));
-        }
-        let own_name = own.map_or_else(|| free_name(configured, &others), |index| named[index].name.clone());
-        Ok(Self { own_name, own_address, others })
+        check_together(own, &others)?;
+        let own_name = match own {
+            Some(own) => own.name.clone(),
+            None => free_name(configured, &others),
+        };
+        Ok(Self { own_name, own_address: own.map(|own| own.address.clone()), others })
     }
 
     /// Fails if a bundle could not be written.
@@ -119,6 +104,44 @@ impl Members {
         };
         Ok(Placement { name: self.own_name.clone(), address })
     }
+}
+
+/// Checks the argument that names this machine's member.
+fn check_own(Placement { name, address }: &Placement, is_local: bool) -> Result<(), Failure> {
+    if is_local {
+        return Ok(());
+    }
+    let message = format!("{name} is this machine's member, but {} is not its address", address.host);
+    Err(bad_argument(message).hint(WRONG_MACHINE_HINT))
+}
+
+/// Checks that another member has a machine of its own. Only members on a loopback address can share this one.
+fn check_other(Placement { name, address }: &Placement, is_local: bool, earlier: &[Placement]) -> Result<(), Failure> {
+    let host = &address.host;
+    if is_local && !address.is_loopback() {
+        return Err(bad_argument(format!("{name} cannot be on {host}, which is this machine")).hint(WRONG_MACHINE_HINT));
+    }
+    if !is_local && let Some(other) = earlier.iter().find(|other| other.address.host == *host) {
+        return Err(bad_argument(format!("{} and {name} are both on {host}", other.name)));
+    }
+    Ok(())
+}
+
+/// Checks that the members fit into one cluster, and can reach each other.
+fn check_together(own: Option<&Placement>, others: &[Placement]) -> Result<(), Failure> {
+    if others.len() >= VOTERS_MAX {
+        return Err(bad_argument(format!("a cluster has at most {VOTERS_MAX} voters, this machine included")));
+    }
+    let has_loopback = others.iter().chain(own).any(|member| member.address.is_loopback());
+    let has_other_machine = others.iter().any(|member| !member.address.is_loopback());
+    if has_loopback && has_other_machine {
+        return Err(bad_argument("other machines cannot reach a member on a loopback address".to_owned()));
+    }
+    Ok(())
+}
+
+fn bad_argument(message: String) -> Failure {
+    Failure::usage("bad_argument", message)
 }
 
 /// The configured name, or else the first of n1, n2 and so on that no other member takes.

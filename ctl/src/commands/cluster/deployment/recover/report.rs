@@ -152,8 +152,11 @@ fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String
             let mut others = members.others.clone();
             others.retain(|other| other.name.as_str() != name);
             // This machine becomes one of the other members there.
-            let own = members.own_placement().ok().filter(|_| !members.others.is_empty());
-            others.splice(..0, own);
+            if let Ok(own) = members.own_placement()
+                && !members.others.is_empty()
+            {
+                others.insert(0, own);
+            }
             match node.instance() {
                 Some(_) => vec![format!("recover from {name} instead: {}", members::command(Some(name), &others))],
                 None => vec![format!("run on the machine of {name} instead: {}", members::command(None, &others))],
@@ -295,7 +298,10 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
 /// A file's name if it is in the current directory, or else its whole path.
 fn short_path(path: &Path) -> String {
     let relative = std::env::current_dir().ok().and_then(|here| path.strip_prefix(here).ok());
-    relative.map_or_else(|| shell_path(path), |name| name.display().to_string())
+    match relative {
+        Some(name) => name.display().to_string(),
+        None => shell_path(path),
+    }
 }
 
 /// Breaks sentences between words, so that no terminal splits a number. An indented command stays on one line.

@@ -27,7 +27,9 @@ pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> 
         Some(root) => {
             let backup = backups::choose(root, args.keys.as_deref())?;
             others.retain(|source| *source != backup);
-            others.splice(..0, own);
+            if let Some(own) = own {
+                others.insert(0, own);
+            }
             Some(backup)
         }
         None => own,

@@ -33,7 +33,9 @@ impl Cluster {
                 let mut relays = RelaysReply::default();
                 for relay in &status.relays {
                     relays.list.relays.push(ListedRelay { address: relay.address.clone(), member: None });
-                    relays.up.extend(relay.connected.then(|| relay.address.clone()));
+                    if relay.connected {
+                        relays.up.push(relay.address.clone());
+                    }
                 }
                 relays.behind = status.members.iter().map(|member| member.id.clone()).collect();
                 Ok(Self { status, relays, has_list: false })
@@ -125,7 +127,10 @@ impl Cluster {
 
     /// The step for running members that do not follow the list. They take three relays: the newest of the members'.
     pub fn advice_for_old_members(&self) -> Option<String> {
-        let old = Some(self.behind(true)).filter(|old| !old.is_empty())?;
+        let old = self.behind(true);
+        if old.is_empty() {
+            return None;
+        }
         let current =
             self.listed().iter().filter(|relay| relay.member.as_ref().is_none_or(|name| self.is_member(name)));
         let current: Vec<&str> = current.map(|relay| relay.address.as_str()).collect();

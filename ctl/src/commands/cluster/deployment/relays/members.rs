@@ -25,34 +25,39 @@ const CONNECT_WAIT: Duration = Duration::from_secs(5);
 pub async fn prepare(node: &NodeClient, address: &Address) -> Result<(), Failure> {
     let cluster = wait(node, |cluster| !cluster.relays.up.is_empty()).await?;
     if cluster.relays.up.is_empty() {
-        let own = machine::address_towards(address);
-        let is_repairable = cluster.status.relays.iter().any(|relay| relay.refused.is_some())
-            || cluster.listed().iter().any(|relay| cluster.is_own(relay));
-        let is_survivor = cluster.has_list && cluster.status.members.len() == 1 && !is_repairable;
-        if let Some(own) = own.clone().filter(|_| is_survivor)
-            && machine::packaged(node).await.is_ok()
-        {
-            note(&format!("no relay works, so this machine runs a relay at {own}"));
-            return super::change(node, &[own], false).await.map(drop);
-        }
-        let own = own.map_or_else(|| "ADDRESS".to_owned(), |own| own.to_string());
-        let next = vec![
-            "if a relay can be repaired, bankctl doctor says how".to_owned(),
-            format!("otherwise, run a relay on this machine: {}", command([own.as_str()])),
-        ];
-        return Err(Failure { next, ..Failure::usage("no_relay", "no relay works, so a new member could not join") });
+        return start_first_relay(node, &cluster, address).await;
     }
     for relay in list::addresses(&cluster.relays.list) {
-        let is_private = is_loopback(relay) && !address.is_loopback();
-        if let Some(why) = relay.parse::<Address>().err().or(is_private.then(|| "it is a loopback address".into())) {
-            return Err(Failure::usage(
-                "bad_relay",
-                format!("a new member cannot use this node's relay {relay}: {why}"),
-            )
+        let why = match relay.parse::<Address>() {
+            Err(why) => why,
+            Ok(_) if is_loopback(relay) && !address.is_loopback() => "it is a loopback address".to_owned(),
+            Ok(_) => continue,
+        };
+        return Err(Failure::usage("bad_relay", format!("a new member cannot use this node's relay {relay}: {why}"))
             .hint("list the relays by addresses that other machines can reach: bankctl cluster relays ADDRESS"));
-        }
     }
     Ok(())
+}
+
+/// Starts a relay on this machine if its node is the survivor of a quorum loss. Otherwise, the operator must decide.
+async fn start_first_relay(node: &NodeClient, cluster: &Cluster, new_member: &Address) -> Result<(), Failure> {
+    let own = machine::address_towards(new_member);
+    let is_repairable = cluster.status.relays.iter().any(|relay| relay.refused.is_some())
+        || cluster.listed().iter().any(|relay| cluster.is_own(relay));
+    let is_survivor = cluster.has_list && cluster.status.members.len() == 1 && !is_repairable;
+    if is_survivor
+        && let Some(own) = own.clone()
+        && machine::packaged(node).await.is_ok()
+    {
+        note(&format!("no relay works, so this machine runs a relay at {own}"));
+        return super::change(node, &[own], false).await.map(drop);
+    }
+    let own = own.map_or_else(|| "ADDRESS".to_owned(), |own| own.to_string());
+    let next = vec![
+        "if a relay can be repaired, bankctl doctor says how".to_owned(),
+        format!("otherwise, run a relay on this machine: {}", command([own.as_str()])),
+    ];
+    Err(Failure { next, ..Failure::usage("no_relay", "no relay works, so a new member could not join") })
 }
 
 /// Updates the list for a member that was added. Returns the result, and the step for members that did not take it.
@@ -71,7 +76,7 @@ pub async fn enlist(node: &NodeClient, arrival: Arrival<'_>) -> Result<(Cluster,
             Err(failure) if failure.code == RELAYS_CHANGED && attempts < ATTEMPTS_MAX => attempts += 1,
             Err(failure) => return Err(failure),
             Ok(cluster) => {
-                let advice = cluster.advice_for_old_members().filter(|_| is_moved);
+                let advice = if is_moved { cluster.advice_for_old_members() } else { None };
                 return Ok((cluster, advice));
             }
         }
@@ -111,28 +116,33 @@ pub async fn before_removal(node: &NodeClient, name: &str, has_standby: bool) ->
     if !cluster.is_member(name) || !relays.iter().any(|relay| relay.member.as_deref() == Some(name)) {
         return Ok(None);
     }
-    let stays = |relay: &&ListedRelay| relay.member.as_ref().is_none_or(|id| id != name && cluster.is_member(id));
-    let left = || relays.iter().filter(stays).filter(|relay| cluster.is_up(&relay.address));
-    let voters = cluster.status.members.iter().filter(|other| other.id != name && other.part != MemberPart::Learner);
-    let advice = match left().map(placement::machine).collect::<BTreeSet<_>>().len()
-        >= needed(voters.count() + usize::from(has_standby))
-    {
-        // This node's connections do not show what the others can reach.
-        true => format!(
-            "the relay of {name} is no longer needed, unless bankctl status on a member says that a node may still \
-             depend on it; on its machine: {STOP_RELAY}"
-        ),
-        false => format!(
-            "the cluster has too few relays without the relay of {name}. Before you retire its machine, run this on a \
-             member without a relay, with that member's address: {} ADDRESS",
-            command(left().map(|relay| relay.address.as_str()))
-        ),
-    };
+    let advice = advice_on_removal(&cluster, name, has_standby);
     // Only a list that was set retires the relay of a former member.
     if cluster.relays.list.version == 0 {
         cluster.set(node, relays).await?;
     }
     Ok(Some(advice))
+}
+
+/// Says whether the cluster can do without the relay of the member that leaves.
+fn advice_on_removal(cluster: &Cluster, name: &str, has_standby: bool) -> String {
+    let stays = |relay: &ListedRelay| relay.member.as_ref().is_none_or(|id| id != name && cluster.is_member(id));
+    let left: Vec<_> = cluster.listed().iter().filter(|relay| stays(relay) && cluster.is_up(&relay.address)).collect();
+    let machines: BTreeSet<&str> = left.iter().map(|relay| placement::machine(relay)).collect();
+    let voters = cluster.status.members.iter().filter(|other| other.id != name && other.part != MemberPart::Learner);
+    if machines.len() >= needed(voters.count() + usize::from(has_standby)) {
+        // This node's connections do not show what the others can reach.
+        format!(
+            "the relay of {name} is no longer needed, unless bankctl status on a member says that a node may still \
+             depend on it; on its machine: {STOP_RELAY}"
+        )
+    } else {
+        format!(
+            "the cluster has too few relays without the relay of {name}. Before you retire its machine, run this on a \
+             member without a relay, with that member's address: {} ADDRESS",
+            command(left.iter().map(|relay| relay.address.as_str()))
+        )
+    }
 }
 
 fn place(cluster: &Cluster, arrival: Arrival<'_>) -> Vec<ListedRelay> {

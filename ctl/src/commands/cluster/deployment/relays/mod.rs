@@ -5,30 +5,24 @@ pub mod machine;
 pub mod member_list;
 pub mod members;
 pub mod placement;
-
-use std::collections::BTreeMap;
-use std::time::Duration;
+mod probes;
 
 use clap::Args;
-use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, command, is_loopback, needed};
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, command, needed};
 use raftbank_api::{MemberPart, codes};
 use raftbank_client::NodeClient;
 use serde_json::json;
-use tokio::net::lookup_host;
-use tokio::time::timeout;
 
 pub use self::list::Cluster;
+use self::probes::{Probes, check_distinct};
 use super::address::Address;
 use super::config::ConfigFile;
 use super::next_steps;
 use super::systemd::{self, NODE, RELAY};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::note;
 
 pub const STOP_RELAY: &str = "systemctl disable --now raftbank-relayd";
-const LOOKUP_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
@@ -46,8 +40,15 @@ pub struct RelaysArgs {
     force: bool,
 }
 
+/// What [`change`] has done.
+pub struct Changed {
+    /// The list has become the cluster's. Otherwise, only this node's configuration has changed.
+    is_shared: bool,
+    next: Vec<String>,
+}
+
 pub async fn run(context: &Context, args: &RelaysArgs) -> Result<(), Failure> {
-    let (is_shared, next) = change(&context.node, &args.relays, args.force).await?;
+    let Changed { is_shared, next } = change(&context.node, &args.relays, args.force).await?;
     let relays: Vec<String> = args.relays.iter().map(Address::to_string).collect();
     context.out.result(json!({ "relays": relays, "next": next }), || {
         let whose = if is_shared { "the cluster's" } else { "this node's" };
@@ -57,58 +58,95 @@ pub async fn run(context: &Context, args: &RelaysArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns whether the list has become the cluster's, and the remaining steps.
-pub async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<(bool, Vec<String>), Failure> {
-    let addresses: Vec<String> = relays.iter().map(Address::to_string).collect();
+/// Sets the cluster's list, or only this node's configuration if the node cannot pass a list on.
+pub async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Result<Changed, Failure> {
     check_distinct(relays).await?;
-    let before = Cluster::read(node).await;
+    let cluster = Cluster::read(node).await;
     let packaged = machine::packaged(node).await;
-    let before = match before {
-        Ok(cluster) if cluster.has_list => cluster,
-        Err(failure) if failure.code != codes::UNREACHABLE => return Err(failure),
-        _ => return configure_only(packaged?, relays, force).await.map(|step| (false, vec![step])),
-    };
-    let file = match packaged {
-        Err(failure) if [codes::NOT_INSTALLED, codes::NOT_ROOT].contains(&failure.code.as_str()) => None,
-        file => Some(file?),
-    };
-    let own = if file.is_some() { local(relays).await } else { Vec::new() };
-    let problems = list::probe(Some(node), addresses.clone()).await?;
-    let start = to_start(relays, &own, &problems).await;
-    if !force {
-        check_reach(&before, &addresses, &problems, start)?;
+    match cluster {
+        Ok(cluster) if cluster.has_list => {
+            let file = match packaged {
+                Ok(file) => Some(file),
+                Err(failure) if [codes::NOT_INSTALLED, codes::NOT_ROOT].contains(&failure.code.as_str()) => None,
+                Err(failure) => return Err(failure),
+            };
+            let next = set_list(node, cluster, file, relays, force).await?;
+            Ok(Changed { is_shared: true, next })
+        }
+        Err(failure) if failure.code != codes::UNREACHABLE => Err(failure),
+        _ => {
+            let step = configure_only(packaged?, relays, force).await?;
+            Ok(Changed { is_shared: false, next: vec![step] })
+        }
     }
-    check_probes(Some(&before), &addresses, &problems, start, force)?;
-    if let Some(index) = start {
+}
+
+/// Sets the cluster's list, and returns the remaining steps. Without `file`, the configuration of the packaged node,
+/// this machine's files and units are left alone.
+async fn set_list(
+    node: &NodeClient,
+    before: Cluster,
+    file: Option<ConfigFile>,
+    relays: &[Address],
+    force: bool,
+) -> Result<Vec<String>, Failure> {
+    let own = if file.is_some() { local(relays).await } else { Vec::new() };
+    let mut probes = Probes::run(Some(node), relays).await?;
+    probes.choose_relay_to_start(&own).await;
+    if !force {
+        probes.check_reach(&before)?;
+    }
+    probes.check_working(Some(&before), force)?;
+    if let Some(index) = probes.to_start {
         machine::start_relay(relays[index].listen_socket(false)).await?;
-        let started = &addresses[index..=index];
-        check_probes(None, started, &list::probe(Some(node), started.to_vec()).await?, None, force)?;
+        Probes::run(Some(node), &relays[index..=index]).await?.check_working(None, force)?;
     }
 
-    let entry = |(index, address): (usize, &String)| {
-        let known = before.listed().iter().find(|relay| relay.address == *address);
-        let known = known.and_then(|relay| relay.member.clone()).filter(|name| before.is_member(name));
-        let member = own.contains(&index).then(|| before.status.node.clone()).or(known);
-        ListedRelay { address: address.clone(), member }
-    };
-    let entries = addresses.iter().enumerate().map(entry).collect();
-    let is_dropped = |relay: &&ListedRelay| before.is_up(&relay.address) && !addresses.contains(&relay.address);
-    let mut dropped: Vec<ListedRelay> = before.listed().iter().filter(is_dropped).cloned().collect();
+    let entries = with_members(&before, relays, &own);
+    let mut dropped = running_but_unlisted(&before, &entries);
     let after = before.set(node, entries).await?.await_move(node).await?;
+    // A member that still has a relay in the list has only changed that relay's address.
     dropped.retain(|old| old.member.is_none() || after.listed().iter().all(|relay| relay.member != old.member));
 
     if let Some(mut file) = file {
-        let is_direct = problems.iter().enumerate().all(|(index, problem)| problem.is_none() || start == Some(index));
+        let is_direct = probes.is_direct();
         configure(&mut file, &after, relays, is_direct)?;
         file.write()?;
-        // Behind NAT, a relay without a known member may be this machine's.
-        let is_elsewhere = |relay: &ListedRelay| relay.member.is_some() && !after.is_own(relay);
-        if is_direct && after.has_moved() && after.listed().iter().all(is_elsewhere) && systemd::is_up(RELAY).await {
+        if is_direct && is_own_relay_unused(&after) && systemd::is_up(RELAY).await {
             machine::stop_relay().await?;
             dropped.retain(|relay| !after.is_own(relay));
         }
     }
-    Ok((true, advice(&after, &dropped)))
+    Ok(advice(&after, &dropped))
+}
+
+/// The entries of the new list, each with the member on whose machine the relay runs, if that is known.
+fn with_members(cluster: &Cluster, relays: &[Address], own: &[usize]) -> Vec<ListedRelay> {
+    let mut entries = Vec::new();
+    for (index, relay) in relays.iter().enumerate() {
+        let address = relay.to_string();
+        let member = if own.contains(&index) {
+            Some(cluster.status.node.clone())
+        } else {
+            let listed = cluster.listed().iter().find(|listed| listed.address == address);
+            listed.and_then(|listed| listed.member.clone()).filter(|name| cluster.is_member(name))
+        };
+        entries.push(ListedRelay { address, member });
+    }
+    entries
+}
+
+/// The cluster's running relays that the new list leaves out.
+fn running_but_unlisted(cluster: &Cluster, new_list: &[ListedRelay]) -> Vec<ListedRelay> {
+    let running = cluster.listed().iter().filter(|relay| cluster.is_up(&relay.address));
+    running.filter(|relay| new_list.iter().all(|new| new.address != relay.address)).cloned().collect()
+}
+
+/// Whether all members have moved to relays that are known to be on other machines.
+fn is_own_relay_unused(cluster: &Cluster) -> bool {
+    // Behind NAT, a relay without a known member may be this machine's.
+    let is_elsewhere = |relay: &ListedRelay| relay.member.is_some() && !cluster.is_own(relay);
+    cluster.has_moved() && cluster.listed().iter().all(is_elsewhere)
 }
 
 /// A node that is stopped, or runs 0.4.0, can only be given addresses in its configuration.
@@ -116,13 +154,12 @@ async fn configure_only(mut file: ConfigFile, relays: &[Address], force: bool) -
     if relays.len() > PORTABLE_MAX {
         return Err(Failure::usage("bad_relay", "more than three relays need a running node that is newer than 0.4.0"));
     }
-    let addresses: Vec<String> = relays.iter().map(Address::to_string).collect();
-    let problems = list::probe(None, addresses.clone()).await?;
-    let start = to_start(relays, &local(relays).await, &problems).await;
-    check_probes(None, &addresses, &problems, start, force)?;
+    let mut probes = Probes::run(None, relays).await?;
+    probes.choose_relay_to_start(&local(relays).await).await;
+    probes.check_working(None, force)?;
     // As seeds, addresses that the node has given up before would not be dialled.
     file.set_relays_pinning(relays, relays)?;
-    if let Some(index) = start {
+    if let Some(index) = probes.to_start {
         machine::start_relay(relays[index].listen_socket(false)).await?;
     }
     file.write()?;
@@ -137,85 +174,11 @@ async fn local(relays: &[Address]) -> Vec<usize> {
     let mut own = Vec::new();
     for (index, relay) in relays.iter().enumerate() {
         // The probe reports a name that cannot be resolved.
-        own.extend(relay.is_local().await.unwrap_or(false).then_some(index));
+        if relay.is_local().await.unwrap_or(false) {
+            own.push(index);
+        }
     }
     own
-}
-
-/// The address to run this machine's relay at: its own, if nothing listens there.
-async fn to_start(relays: &[Address], own: &[usize], problems: &[Option<String>]) -> Option<usize> {
-    let first = *own.first().filter(|_| own.iter().all(|index| problems[*index].is_some()))?;
-    list::connect(&relays[first].to_string()).await.is_err().then_some(first)
-}
-
-/// Refuses two names for one relay, which would pass for redundancy.
-async fn check_distinct(relays: &[Address]) -> Result<(), Failure> {
-    let mut seen = BTreeMap::new();
-    for (index, relay) in relays.iter().enumerate() {
-        // The probe reports a name that cannot be resolved.
-        let Ok(Ok(sockets)) = timeout(LOOKUP_WAIT, lookup_host(relay.to_string())).await else { continue };
-        if let Some(other) = sockets.filter_map(|socket| seen.insert(socket, index)).find(|other| *other != index) {
-            return Err(Failure::usage("bad_relay", format!("{} and {relay} are the same relay", relays[other])));
-        }
-    }
-    Ok(())
-}
-
-/// Refuses a list that the other members could not use, or could not be told.
-fn check_reach(
-    cluster: &Cluster,
-    addresses: &[String],
-    problems: &[Option<String>],
-    start: Option<usize>,
-) -> Result<(), Failure> {
-    if cluster.status.members.len() == 1 {
-        return Ok(());
-    }
-    let is_one_machine = list::addresses(&cluster.relays.list).all(is_loopback);
-    if let Some(address) = addresses.iter().find(|address| is_loopback(address) && !is_one_machine) {
-        return Err(Failure::usage("bad_relay", format!("other members cannot reach the loopback address {address}"))
-            .hint("list the address that they use; a route for this node alone belongs in its relay.addresses"));
-    }
-    let mut up = cluster.listed().iter().filter(|relay| cluster.is_up(&relay.address)).peekable();
-    let is_only_relay = up.peek().is_some() && up.all(|relay| cluster.is_own(relay));
-    if start.is_some() && is_only_relay && problems.iter().all(Option::is_some) {
-        let message = "moving the only working relay would cut the other members off before they learn its new address";
-        return Err(Failure::usage("bad_relay", message)
-            .hint("first add a relay on another member, or add --force and then repeat the command on every member"));
-    }
-    Ok(())
-}
-
-/// Refuses a new relay that does not work, and a list in which none does. A listed relay may be down for now.
-fn check_probes(
-    cluster: Option<&Cluster>,
-    addresses: &[String],
-    problems: &[Option<String>],
-    start: Option<usize>,
-    force: bool,
-) -> Result<(), Failure> {
-    let mut failures = Vec::new();
-    let mut is_new = false;
-    for (index, (address, problem)) in addresses.iter().zip(problems).enumerate() {
-        let is_listed = cluster.is_some_and(|cluster| cluster.listed().iter().any(|relay| relay.address == *address));
-        let is_rerouted = cluster.is_some_and(|cluster| {
-            cluster.is_up(address) && cluster.status.relays.iter().all(|relay| relay.address != *address)
-        });
-        if let Some(why) = problem.as_ref().filter(|_| start != Some(index) && !is_rerouted) {
-            failures.push(format!("no working relay at {address}: {why}"));
-            is_new |= !is_listed;
-        }
-    }
-    if force || !is_new && failures.len() < addresses.len() {
-        for failure in &failures {
-            note(&format!("warning: {failure}"));
-        }
-        return Ok(());
-    }
-    let repair = problems.iter().flatten().find_map(|why| RelayProblem::of(why)).map(RelayProblem::remedy);
-    let start = "to start a relay on a member, run this command there, with one new relay at a time";
-    let next = vec![repair.unwrap_or_else(|| start.to_owned()), "to set the list anyway, add --force".to_owned()];
-    Err(Failure { next, ..Failure::usage("no_relay", format!("{}; the list is unchanged", failures.join("; "))) })
 }
 
 /// Rewrites `relay.addresses`: the operator's unlisted addresses, the connections that a member may still need, and then

@@ -6,7 +6,6 @@ use raftbank_api::MemberPart;
 use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, RelaysReply, host, is_loopback, needed};
 
 use crate::commands::cluster::deployment::address::{Address, Placement, RELAY_PORT};
-use crate::commands::cluster::deployment::one_machine;
 
 /// A member that joins.
 #[derive(Clone, Copy)]
@@ -19,12 +18,17 @@ pub struct Arrival<'a> {
 }
 
 /// The number of relays to set up. Two voters tolerate no failure, but are usually about to become three.
-pub fn wanted(voters: usize) -> usize {
+pub fn wanted_relay_count(voters: usize) -> usize {
     if voters == 2 { 2 } else { needed(voters) }
 }
 
+/// Whether this is the list of a cluster on one machine, which has a single relay on a loopback address.
+pub fn is_one_machine(relays: &[ListedRelay]) -> bool {
+    matches!(relays, [only] if is_loopback(&only.address))
+}
+
 /// The relays for the bundle of the member at `own`: the first ones, and its own. It learns the rest.
-pub fn for_bundle(relays: &[Address], own: &Address) -> Vec<Address> {
+pub fn relays_for_bundle(relays: &[Address], own: &Address) -> Vec<Address> {
     let mut first: Vec<Address> = relays.iter().take(PORTABLE_MAX).cloned().collect();
     if relays.contains(own) && !first.contains(own) {
         first[PORTABLE_MAX - 1] = own.clone();
@@ -34,7 +38,8 @@ pub fn for_bundle(relays: &[Address], own: &Address) -> Vec<Address> {
 
 /// Returns the list once the member has joined. Its relay, if it gets one, carries its name.
 pub fn place(relays: &RelaysReply, members: &[(&str, MemberPart)], arrival: Arrival<'_>) -> Vec<ListedRelay> {
-    if one_machine::is_joined(&relays.list.relays, &arrival.member.address) {
+    // A member that joins the others on their machine shares their relay.
+    if arrival.member.address.is_loopback() && is_one_machine(&relays.list.relays) {
         return relays.list.relays.clone();
     }
     let name = arrival.member.name.as_str();
@@ -139,7 +144,7 @@ impl Change<'_> {
         let may_lose_one = (leaves_own_relay || self.replaces_member_without_relay())
             && counted().any(|relay| self.owner(relay) == Owner::Unknown);
         let voters = 1 + self.staying.values().filter(|part| **part != MemberPart::Learner).count();
-        machines.len() - usize::from(may_lose_one) < wanted(voters)
+        machines.len() - usize::from(may_lose_one) < wanted_relay_count(voters)
     }
 }
 
