@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftbank_api::catch_up::{CatchUp, Sample};
 use raftbank_api::member_health::MemberHealth;
-use raftbank_api::{FailKind, MemberPart, StatusReply};
+use raftbank_api::{FailKind, MemberPart, MemberStatus, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_frontend::members::leader_report;
 use raftbank_ledger::NodeName;
@@ -47,6 +47,7 @@ pub async fn wait_on_own_node(node: &NodeClient, name: &NodeName, consequence: &
     wait(own_view, node, name, None, consequence).await
 }
 
+/// Polls `view`, a status whose height is the one that the member must reach.
 async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
     view: impl Fn() -> F,
     node: &NodeClient,
@@ -57,53 +58,119 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
     let timeout = node.timeout();
     let begun = Instant::now();
     let mut reported = begun;
-    let mut goal = None;
-    let mut catch_up = None;
-    let mut previous_height = 0;
+    let mut goal = Goal { lifetime: REPORT_DELAY.max(timeout / 3), current: None };
+    let mut meter = Meter { begun, catch_up: None, previous_height: 0 };
     loop {
         let status = view().await?;
         let new = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
-        goal.take_if(|(since, _): &mut (Instant, u64)| since.elapsed() >= REPORT_DELAY.max(timeout / 3));
-        let (_, goal_height) = *goal.get_or_insert((Instant::now(), status.height));
-        let report = leader_report(node).await?;
-        let is_working = match &report {
-            Some(report) => report.member(new.number).is_some_and(MemberHealth::is_working),
-            None => new.part == MemberPart::Voter || new.height >= goal_height,
-        };
+        let is_working = is_working(node, new, goal.height(status.height)).await?;
         if new.reachable && is_working && new.part != MemberPart::Joining {
             return Ok(());
         }
         // A member that has not heard from a peer does not know the goal yet.
-        goal.take_if(|_| !new.reachable);
-        let time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let now = Sample { time_ms, height: new.height, target: status.height };
-        // Before its first report, a member that joins from a copy seems to be at block 0 too.
-        catch_up.take_if(|_| previous_height == 0 && new.height > 0);
-        previous_height = new.height;
-        let catch_up = catch_up.get_or_insert(CatchUp::new(now));
-        catch_up.observe(now);
-        let is_stalled = catch_up.is_stalled(time_ms, PATIENCE_MS);
-        let state = match (new.reachable, is_stalled) {
-            (false, _) => "unreachable".to_owned(),
-            // It applies the blocks that it gets, whether or not it can store them.
-            (true, _) if !is_working && new.height >= status.height => "does not store records".to_owned(),
-            (true, true) => "stalled".to_owned(),
-            (true, false) => catch_up.describe(),
+        if !new.reachable {
+            goal.current = None;
+        }
+        let progress = meter.measure(new, status.height, is_working);
+        let is_too_late = match limit {
+            Some(limit) => begun.elapsed() >= limit,
+            None => progress.is_stalled && begun.elapsed() >= timeout,
         };
-        let progress = format!("{name} is at block {} of {}, and {state}", new.height, status.height);
-        if limit.map_or(is_stalled && begun.elapsed() >= timeout, |limit| begun.elapsed() >= limit) {
-            let hint = match new.reachable {
-                true => "rerun this command later, or wait longer with --timeout 10m".to_owned(),
-                false => format!("start {name}, and rerun this command"),
-            };
-            return Err(
-                Failure::new(FailKind::NotExecuted, "not_caught_up", format!("{consequence}: {progress}")).hint(hint)
-            );
+        if is_too_late {
+            return Err(progress.failure(consequence));
         }
         if reported.elapsed() >= PROGRESS_INTERVAL {
             reported = Instant::now();
-            note(&progress);
+            note(&progress.describe());
         }
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Asks the leader whether the member works. If the leader does not say, a member works once it votes or has reached
+/// `goal_height`.
+async fn is_working(node: &NodeClient, new: &MemberStatus, goal_height: u64) -> Result<bool, Failure> {
+    Ok(match leader_report(node).await? {
+        Some(report) => report.member(new.number).is_some_and(MemberHealth::is_working),
+        None => new.part == MemberPart::Voter || new.height >= goal_height,
+    })
+}
+
+/// The cluster's height of a moment ago, which a member can reach even while new blocks arrive. See [`REPORT_DELAY`].
+struct Goal {
+    lifetime: Duration,
+    /// When the goal was set, and its height.
+    current: Option<(Instant, u64)>,
+}
+
+impl Goal {
+    /// Returns the goal, which moves up to `cluster_height` once it has expired.
+    fn height(&mut self, cluster_height: u64) -> u64 {
+        if let Some((since, height)) = self.current
+            && since.elapsed() < self.lifetime
+        {
+            return height;
+        }
+        self.current = Some((Instant::now(), cluster_height));
+        cluster_height
+    }
+}
+
+/// Measures how fast a member catches up.
+struct Meter {
+    begun: Instant,
+    catch_up: Option<CatchUp>,
+    previous_height: u64,
+}
+
+impl Meter {
+    fn measure<'a>(&mut self, member: &'a MemberStatus, target: u64, is_working: bool) -> Progress<'a> {
+        let time_ms = u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let now = Sample { time_ms, height: member.height, target };
+        // Before its first report, a member that joins from a copy seems to be at block 0 too.
+        if self.previous_height == 0 && member.height > 0 {
+            self.catch_up = None;
+        }
+        self.previous_height = member.height;
+        let catch_up = self.catch_up.get_or_insert(CatchUp::new(now));
+        catch_up.observe(now);
+        let is_stalled = catch_up.is_stalled(time_ms, PATIENCE_MS);
+        Progress { member, target, is_working, is_stalled, catch_up: *catch_up }
+    }
+}
+
+/// How far a member that is not ready yet has come.
+struct Progress<'a> {
+    member: &'a MemberStatus,
+    /// The cluster's height.
+    target: u64,
+    is_working: bool,
+    is_stalled: bool,
+    catch_up: CatchUp,
+}
+
+impl Progress<'_> {
+    fn describe(&self) -> String {
+        let Self { member, target, .. } = self;
+        let state = if !member.reachable {
+            "unreachable".to_owned()
+        } else if !self.is_working && member.height >= *target {
+            // It applies the blocks that it gets, whether or not it can store them.
+            "does not store records".to_owned()
+        } else if self.is_stalled {
+            "stalled".to_owned()
+        } else {
+            self.catch_up.describe()
+        };
+        format!("{} is at block {} of {target}, and {state}", member.id, member.height)
+    }
+
+    fn failure(&self, consequence: &str) -> Failure {
+        let hint = if self.member.reachable {
+            "rerun this command later, or wait longer with --timeout 10m".to_owned()
+        } else {
+            format!("start {}, and rerun this command", self.member.id)
+        };
+        Failure::new(FailKind::NotExecuted, "not_caught_up", format!("{consequence}: {}", self.describe())).hint(hint)
     }
 }

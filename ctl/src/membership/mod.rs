@@ -10,7 +10,7 @@ mod view;
 
 use std::time::Duration;
 
-use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome, codes};
+use raftbank_api::{ApiError, FailKind, MemberPart, MemberStatus, StatusReply, WriteOutcome, codes};
 use raftbank_client::{NodeClient, request};
 use raftbank_ledger::{
     LEARNERS_MAX, MemberChange, MemberKey, MemberKeyError, NodeName, Operation, RequestId, VOTERS_MAX,
@@ -46,8 +46,8 @@ pub fn member<'a>(status: &'a StatusReply, name: &NodeName) -> Option<&'a Member
 pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool, force: bool) -> Result<(), Failure> {
     let status = leader_status(node).await?;
     // A leader that has restarted reports no height for a member that is down, so this node's memory counts too.
-    let has_joined = |member: &&MemberDiagnosis| member.id == name.as_str() && member.incarnation.is_some();
-    let has_joined = node.diagnose().await?.members.iter().any(|member| has_joined(&member));
+    let diagnosis = node.diagnose().await?;
+    let has_joined = diagnosis.members.iter().any(|member| member.id == name.as_str() && member.incarnation.is_some());
     let is_awaited = |member: &MemberStatus| {
         let part = if votes { MemberPart::Joining } else { MemberPart::Learner };
         member.key == key.0 && member.part == part && !member.reachable && member.height == 0 && !has_joined
@@ -188,30 +188,7 @@ async fn submit(
         // A change that is submitted too early is refused, and the refusal is recorded in the chain.
         wait_until_signed(node, 0, deadline).await?;
         let request = request(id.take().unwrap_or_else(random_id), None, Operation::Member(change.clone()))?;
-        let written = node.change_members(&request, force).await.map_err(|error| {
-            // Forcing a key on a running member that lacks it is never the remedy.
-            let is_rekey = matches!(change, MemberChange::Rekey { .. });
-            let is_promotion = matches!(change, MemberChange::Promote { .. });
-            let hint = match error.code.as_str() {
-                "bad_request" if is_promotion => {
-                    let message = "nothing was changed: this node or the leader is too old to promote a learner";
-                    return Failure::usage(&error.code, message)
-                        .hint("upgrade both; bankctl upgrade lists the versions");
-                }
-                "not_caught_up" if error.kind == FailKind::Refused => {
-                    let failure = Failure::new(FailKind::NotExecuted, &error.code, error.message);
-                    return failure.hint("check it with bankctl status, and rerun this command");
-                }
-                codes::NO_MAJORITY_LEFT if is_promotion => "bring those members back first",
-                codes::NO_MAJORITY_LEFT => {
-                    "bring those members back first. --force skips this check, but if they never return, only \
-                     raftbankd --refound repairs the cluster"
-                }
-                codes::MEMBER_RUNNING if !is_rekey => "to override this check, rerun with --force",
-                _ => return Failure::from(error),
-            };
-            Failure::from(error).hint(hint)
-        })?;
+        let written = node.change_members(&request, force).await.map_err(|error| explain(error, &change))?;
         match written.outcome {
             WriteOutcome::Committed => return Ok(written.height),
             WriteOutcome::Refused { code, .. } if code == codes::CHANGE_UNDER_WAY && Instant::now() < deadline => {}
@@ -222,5 +199,29 @@ async fn submit(
             }
             WriteOutcome::Refused { code, message } => return Err(Failure::new(FailKind::Refused, &code, message)),
         }
+    }
+}
+
+/// Adds the remedy to the error of a change, if there is one.
+fn explain(error: ApiError, change: &MemberChange) -> Failure {
+    let is_rekey = matches!(change, MemberChange::Rekey { .. });
+    let is_promotion = matches!(change, MemberChange::Promote { .. });
+    match error.code.as_str() {
+        "bad_request" if is_promotion => {
+            let message = "nothing was changed: this node or the leader is too old to promote a learner";
+            Failure::usage(&error.code, message).hint("upgrade both; bankctl upgrade lists the versions")
+        }
+        "not_caught_up" if error.kind == FailKind::Refused => {
+            let failure = Failure::new(FailKind::NotExecuted, &error.code, error.message);
+            failure.hint("check it with bankctl status, and rerun this command")
+        }
+        codes::NO_MAJORITY_LEFT if is_promotion => Failure::from(error).hint("bring those members back first"),
+        codes::NO_MAJORITY_LEFT => Failure::from(error).hint(
+            "bring those members back first. --force skips this check, but if they never return, only \
+             raftbankd --refound repairs the cluster",
+        ),
+        // Forcing a key on a running member that lacks it is never the remedy.
+        codes::MEMBER_RUNNING if !is_rekey => Failure::from(error).hint("to override this check, rerun with --force"),
+        _ => Failure::from(error),
     }
 }

@@ -42,8 +42,8 @@ pub fn removed_first(status: &StatusReply, old: &NodeName) -> String {
     let is_reachable = status.members.iter().any(|member| member.id == old.as_str() && member.reachable);
     let state = if is_reachable { "does not keep up with the leader" } else { "is unreachable" };
     let text = format!("{old} {state}, so it was removed first");
-    match status.leader.as_ref() == Some(&status.node) {
-        true => text,
-        false => format!("{text}. That is the view of {}, because it or the leader is older than 0.6.0", status.node),
+    if status.leader.as_ref() == Some(&status.node) {
+        return text;
     }
+    format!("{text}. That is the view of {}, because it or the leader is older than 0.6.0", status.node)
 }

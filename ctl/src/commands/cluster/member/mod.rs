@@ -122,30 +122,8 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
             add(&context.node, &name, key, !learner, force.force).await?;
             invite(context, &name).await
         }
-        MemberAction::Remove { name: text, overrides } => {
-            let name = name(&text)?;
-            confirm_choice(&known_seats(&context.node).await?, &name, overrides)?;
-            let relay_advice = before_removal(&context.node, name.as_str(), false).await?;
-            let was_member = remove(&context.node, &name, None, overrides.force).await?;
-            let text = match was_member {
-                true => format!("{name} was removed; stop it on its machine"),
-                false => format!("{name} is not a member any more"),
-            };
-            done(context, &text);
-            if let Some(advice) = &relay_advice {
-                note(advice);
-            }
-            Ok(())
-        }
-        MemberAction::Promote { name: text } => {
-            let name = name(&text)?;
-            let text = match promote(&context.node, &name, None).await? {
-                true => format!("{name} is now a voter; {UPDATE_KEYS}"),
-                false => format!("{name} is a voter already"),
-            };
-            done(context, &text);
-            Ok(())
-        }
+        MemberAction::Remove { name: text, overrides } => remove_member(context, &name(&text)?, overrides).await,
+        MemberAction::Promote { name: text } => promote_member(context, &name(&text)?).await,
         MemberAction::Replace { old, name: new, key: text, overrides } => {
             let key = text.as_deref().map(key).transpose()?;
             replace::run(context, &name(&old)?, &name(&new)?, key, overrides).await
@@ -157,12 +135,40 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
     }
 }
 
+async fn remove_member(context: &Context, name: &NodeName, overrides: Overrides) -> Result<(), Failure> {
+    let node = &context.node;
+    confirm_choice(&known_seats(node).await?, name, overrides)?;
+    let relay_advice = before_removal(node, name.as_str(), false).await?;
+    let was_member = remove(node, name, None, overrides.force).await?;
+    if was_member {
+        done(context, &format!("{name} was removed; stop it on its machine"));
+    } else {
+        done(context, &format!("{name} is not a member any more"));
+    }
+    if let Some(advice) = &relay_advice {
+        note(advice);
+    }
+    Ok(())
+}
+
+async fn promote_member(context: &Context, name: &NodeName) -> Result<(), Failure> {
+    let is_new_voter = promote(&context.node, name, None).await?;
+    if is_new_voter {
+        done(context, &format!("{name} is now a voter; {UPDATE_KEYS}"));
+    } else {
+        done(context, &format!("{name} is a voter already"));
+    }
+    Ok(())
+}
+
 async fn rekey(context: &Context, name: &NodeName, key: MemberKey, force: bool) -> Result<(), Failure> {
     let node = &context.node;
     let status = leader_status(node).await?;
-    let height = match member(&status, name).is_some_and(|member| member.key == key.0) {
-        true => status.height,
-        false => change(node, MemberChange::Rekey { name: name.clone(), key }, force).await?,
+    let has_key_already = member(&status, name).is_some_and(|member| member.key == key.0);
+    let height = if has_key_already {
+        status.height
+    } else {
+        change(node, MemberChange::Rekey { name: name.clone(), key }, force).await?
     };
     // `keys --since` needs the signature. The key has changed either way, so this cannot fail the command.
     if matches!(wait_until_signed(node, height, Instant::now() + node.timeout()).await, Ok(false)) {

@@ -225,7 +225,7 @@ impl Job<'_> {
         if !is_last {
             refuse_on_own_node(self.node(), old).await?;
         }
-        let standby = self.successor(status).filter(|_| self.is_takeover(status));
+        let standby = if self.is_takeover(status) { self.successor(status) } else { None };
         let marker = standby.map(|standby| self.marker(None, standby.number)).transpose()?;
         self.relay_advice = before_removal(self.node(), old.as_str(), standby.is_some()).await?;
         remove(self.node(), old, marker, self.force).await?;
