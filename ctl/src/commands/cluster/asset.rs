@@ -45,20 +45,30 @@ pub enum AssetAction {
 }
 
 pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> {
-    if let Some(AssetAction::Add { code, decimals, id, dry_run }) = args.action {
-        let asset = Asset::new(&code, decimals).map_err(|error| Failure::usage("bad_asset", error.to_string()))?;
-        let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
-        submit::send(context, write, DateArg::default(), Operation::Asset(asset)).await?;
-        caveats::of_asset(asset);
-        return Ok(());
-    }
-    let (context, (assets, _)) = context.look_up(context.node.assets(&[])).await?;
-    context.out.result(AssetsBody::from(&assets), || match assets.iter().next() {
-        None => "this ledger has no assets; amounts are whole units".to_owned(),
-        Some(_) => {
-            let rows = assets.iter().map(|asset| [asset.to_string(), asset.decimals().to_string(), asset.tell(1)]);
-            table(["ASSET", ">DECIMALS", ">SMALLEST"], rows)
+    match args.action.unwrap_or(AssetAction::List) {
+        AssetAction::List => list(context).await,
+        AssetAction::Add { code, decimals, id, dry_run } => {
+            let asset = Asset::new(&code, decimals).map_err(|error| Failure::usage("bad_asset", error.to_string()))?;
+            let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
+            submit::send(context, write, DateArg::default(), Operation::Asset(asset)).await?;
+            caveats::of_asset(asset);
+            Ok(())
         }
+    }
+}
+
+async fn list(context: &Context) -> Result<(), Failure> {
+    // The same request can also look up the assets of given accounts, which are not needed here.
+    let (context, (assets, _of_accounts)) = context.look_up(context.node.assets(&[])).await?;
+    context.out.result(AssetsBody::from(&assets), || {
+        if assets.iter().next().is_none() {
+            return "this ledger has no assets; amounts are whole units".to_owned();
+        }
+        let rows = assets.iter().map(|asset| {
+            let smallest_amount = asset.tell(1);
+            [asset.to_string(), asset.decimals().to_string(), smallest_amount]
+        });
+        table(["ASSET", ">DECIMALS", ">SMALLEST"], rows)
     });
     Ok(())
 }

@@ -104,6 +104,8 @@ pub fn flag(name: &str, path: &Path) -> OsString {
 pub fn run(context: &Context, args: RestoreArgs) -> Result<(), Failure> {
     let mut flags = args.source.flags(&args.dir)?;
     flags.extend(args.config.map(|config| flag("--config", &config)));
-    flags.extend(args.dry_run.then(|| "--dry-run".into()));
+    if args.dry_run {
+        flags.push("--dry-run".into());
+    }
     raftbankd::run(context.out, &flags.iter().map(OsString::as_os_str).collect::<Vec<_>>(), "not_restored")
 }

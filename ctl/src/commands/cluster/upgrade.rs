@@ -41,29 +41,35 @@ enum Action {
 }
 
 pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure> {
-    let read = context.node.upgrade();
-    let (ref context, mut status) =
-        if args.action.is_none() { context.look_up(read).await? } else { (context.clone(), read.await?) };
-    let Some(Action::Finalize { force }) = args.action else {
-        let mut object = status_json(&status);
-        let mut text = status_text(&status);
-        if status.level >= LEVEL_BLINDED
-            && let Blinded::Percent(percent) = Blinded::ask(&context.node).await?
-        {
-            object["blinded_percent"] = json!(percent);
-            text += &format!("\n{percent}% of the state is blinded; the leader blinds the rest by itself");
-        }
-        context.out.result(object, || text);
-        return Ok(());
-    };
+    match args.action {
+        None => show(context).await,
+        Some(Action::Finalize { force }) => finalize(context, force).await,
+    }
+}
+
+async fn show(context: &Context) -> Result<(), Failure> {
+    let (context, status) = context.look_up(context.node.upgrade()).await?;
+    let mut object = status_json(&status);
+    let mut text = status_text(&status);
+    if status.level >= LEVEL_BLINDED
+        && let Blinded::Percent(percent) = Blinded::ask(&context.node).await?
+    {
+        object["blinded_percent"] = json!(percent);
+        text += &format!("\n{percent}% of the state is blinded; the leader blinds the rest by itself");
+    }
+    context.out.result(object, || text);
+    Ok(())
+}
+
+async fn finalize(context: &Context, force: bool) -> Result<(), Failure> {
+    let mut status = context.node.upgrade().await?;
     let target = newest(&status);
-    let height = match target > status.level {
-        true => {
-            // The leader waits only briefly, and up to 0.5.0 not at all.
-            require_signed(&context.node).await?;
-            context.node.finalize(&random_id(), target, force).await?
-        }
-        false => None,
+    let height = if target > status.level {
+        // The leader waits only briefly, and up to 0.5.0 not at all.
+        require_signed(&context.node).await?;
+        context.node.finalize(&random_id(), target, force).await?
+    } else {
+        None
     };
     status.level = target;
     status.supported = target;
@@ -100,7 +106,10 @@ fn status_json(status: &UpgradeReply) -> Value {
             "supported": member.supported, "old_clients": old_clients(member),
         })
     };
-    let relay = |relay: &RelayVersion| json!({ "address": relay.address, "connected": relay.connected, "software": relay.software });
+    let relay = |relay: &RelayVersion| {
+        let RelayVersion { address, connected, software } = relay;
+        json!({ "address": address, "connected": connected, "software": software })
+    };
     json!({
         "level": status.level,
         "supported": status.supported,

@@ -119,7 +119,7 @@ impl Rotation {
             return Ok(Some(Reason::Fault(why)));
         }
         // Another increment under a lost one's number would break the off-site copy.
-        if self.remembered(backup).is_some_and(|last| backup.increments().iter().all(|it| it.checksum != last)) {
+        if self.last_written(backup).is_some_and(|last| backup.increments().iter().all(|it| it.checksum != last)) {
             return Ok(Some(Reason::Fault(format!("{name} lacks the increment that was written last"))));
         }
         let began_ms = backup.increments()[0].manifest.created_ms;
@@ -145,14 +145,17 @@ impl Rotation {
     }
 
     /// The checksum of the increment that was written last, if the state file says that it went into this backup.
-    fn remembered(&self, backup: &Backup) -> Option<Hash> {
+    fn last_written(&self, backup: &Backup) -> Option<Hash> {
         let text = files::text(self.state.as_deref()?, STATE_BYTES_MAX).ok()?;
         let (checksum, increment) = text.strip_suffix('\n')?.split_once(' ')?;
-        checksum.parse().ok().filter(|_| Path::new(increment).parent() == Some(backup.dir()))
+        if Path::new(increment).parent() != Some(backup.dir()) {
+            return None;
+        }
+        checksum.parse().ok()
     }
 
-    /// Updates the state file.
-    pub fn remember(&self, increment: &Increment) {
+    /// Records in the state file which increment was written last, so that the next run notices if it is gone.
+    pub fn save_last_written(&self, increment: &Increment) {
         let Some(path) = &self.state else { return };
         let line = format!("{} {}\n", increment.checksum, increment.dir.display());
         if let Err(error) = replace(path, line.as_bytes(), None, Owner::Writer) {

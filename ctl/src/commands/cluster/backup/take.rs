@@ -39,7 +39,7 @@ pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation
         }
         added => added?,
     };
-    rotation.remember(&increment);
+    rotation.save_last_written(&increment);
     if local {
         note(&format!("warning: no quorum has confirmed this backup, so payments after block {height} may be missing"));
     } else if let Err(error) = node.record_backup(height).await
@@ -69,24 +69,29 @@ async fn add(
         return Err(behind(height, first - 1, local));
     }
     copy(node, &mut writer, first, height).await?;
-    let increment = match previous {
-        // Without new blocks, add an increment only if it brings the checkpoint that a local one lacked.
-        Some(previous) if first > height && (local || !previous.manifest.local) => previous,
-        _ => {
-            // The verifier meets a checkpoint while it reads the increment's own blocks.
-            let checkpoint = checkpoint.filter(|checkpoint| checkpoint.head.size >= first);
-            let (keys, checkpoint) = signed(node, &writer, checkpoint, local).await?;
-            writer.finish(&keys, checkpoint.as_ref(), local, now_ms())?
+    let new_blocks = height + 1 - first;
+    if new_blocks == 0
+        && let Some(previous) = previous
+    {
+        // An increment without blocks is only worth adding if it brings the checkpoint that a local one lacked.
+        let brings_checkpoint = !local && previous.manifest.local;
+        if !brings_checkpoint {
+            return Ok((previous, 0));
         }
-    };
-    Ok((increment, height + 1 - first))
+    }
+    // The verifier compares a checkpoint with the chain while it reads the increment's own blocks. It would report a
+    // checkpoint that ends within an earlier increment as damage, so such a one is left out.
+    let checkpoint = checkpoint.filter(|checkpoint| checkpoint.head.size >= first);
+    let (keys, checkpoint) = signed(node, &writer, checkpoint, local).await?;
+    let increment = writer.finish(&keys, checkpoint.as_ref(), local, now_ms())?;
+    Ok((increment, new_blocks))
 }
 
-/// The height to back up to, and a checkpoint. Unless `local`, it ends at that height and covers every write that was
-/// acknowledged before this call.
+/// The height to back up to, and a checkpoint. Unless `local`, the checkpoint ends at that height and covers every
+/// write that was acknowledged before this call. A checkpoint's size is its last height plus one.
 async fn target(node: &NodeClient, local: bool) -> Result<(u64, Option<Checkpoint>), Failure> {
     if local {
-        // In this order, so that the checkpoint cannot be ahead of the height.
+        // A checkpoint of any size will do. It is read first, so that it cannot be ahead of the height.
         let checkpoint = node.newest_checkpoint(0).await.ok();
         let height = node.status().await?.height;
         return Ok((height, checkpoint.filter(|checkpoint| checkpoint.head.size <= height + 1)));
@@ -124,6 +129,7 @@ async fn copy(node: &NodeClient, writer: &mut Writer, first: u64, last: u64) -> 
     };
     writer.resume(Some(last), |height| bar.set_position(height + 1 - first))?;
     if !is_on_chain(writer.tip()).await? {
+        // The interrupted run may have copied another chain, so start again without its blocks.
         writer.resume(None, |_| ())?;
         if !is_on_chain(writer.tip()).await? {
             let why = format!("the chain was rewritten: block {} differs from the one in the backup", first - 1);
@@ -153,7 +159,9 @@ async fn copy(node: &NodeClient, writer: &mut Writer, first: u64, last: u64) -> 
     Ok(())
 }
 
-/// The keys file for the increment, and its checkpoint once that is shown to be signed and to match the blocks.
+/// Returns the keys file for the increment, and the checkpoint once its signatures are verified. A checkpoint that ends
+/// at the last block is also compared with the blocks. Only a `local` one can end earlier, and that comparison is
+/// then left to `backup verify`.
 async fn signed(
     node: &NodeClient,
     writer: &Writer,
@@ -192,6 +200,7 @@ async fn signed(
 }
 
 /// Returns every set of voters under the cluster's current identity, so that all its receipts can be verified.
+/// A refound or a restore gives the cluster a new id; changes of the voters under an earlier id are skipped.
 async fn all_keys(node: &NodeClient, writer: &Writer) -> Result<Keys, Failure> {
     let mut keys = writer.first_keys()?;
     for proof in node.voters(progress("blocks")).await? {

@@ -98,7 +98,14 @@ impl Requests {
         let content = content_of(entry, books);
         let mut ids = vec![&entry.request.id];
         if content.is_some() {
-            entry.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind == LineKind::Hold)));
+            entry.for_each_line(
+                |_| None,
+                |line| {
+                    if line.kind == LineKind::Hold {
+                        ids.extend(line.hold);
+                    }
+                },
+            );
             for action in [Action::Capture, Action::Refund] {
                 for target in targets_of(entry, action) {
                     self.targets.push((key_of(&entry.request.id), action, key_of(target)));
@@ -135,8 +142,11 @@ fn key_of(id: &RequestId) -> Fingerprint {
 
 /// The digest alone would not do: a draw, or a capture or refund without an amount, moves what its side has.
 fn content_of(Entry { request, outcome }: &Entry, books: &Books) -> Option<Fingerprint> {
-    let content = || [request.digest().0.as_slice(), money_moved(&request.operation, books).as_bytes()].concat();
-    (*outcome == Outcome::Committed).then(|| fingerprint(&content()))
+    if *outcome != Outcome::Committed {
+        return None;
+    }
+    let content = [request.digest().0.as_slice(), money_moved(&request.operation, books).as_bytes()].concat();
+    Some(fingerprint(&content))
 }
 
 /// Describes the movements of a committed operation. `books` must include its block.
