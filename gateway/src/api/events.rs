@@ -16,9 +16,9 @@ use axum::extract::{Query, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use futures_util::stream::unfold;
-use raftbank_client::account;
+use futures_util::stream::{Stream, unfold};
 use raftbank_client::ledger::{Account, Hash};
+use raftbank_client::{ApiError, account};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::watch;
@@ -32,9 +32,10 @@ use super::responses::Problems;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::events::cursor::{Cursor, Start};
-use crate::events::{EventBody, Feed};
+use crate::events::{EventBody, Events, Feed};
 use crate::position::Position;
 use crate::problem::Problem;
+use crate::rights::Rights;
 use crate::tokens::Tokens;
 
 /// Longest silence on a stream, so that a client can detect a dead connection.
@@ -106,31 +107,20 @@ async fn events(
         start => start?,
     };
     let preamble = Bytes::from(version.preamble(&start, is_from_now));
-    let subscriber = Subscriber {
+    let reader = EventReader {
         head: app.events.listen(),
-        tokens: app.tokens.subscribe(),
-        stopping: app.stopping.subscribe(),
         feed: Arc::clone(&app.events),
         next: start.next(),
         last_block: start.after.and_then(|after| Some((after.position.height, after.hash?))),
         until: (follow == Some(false)).then_some(start.head),
         failing_since: None,
-        outage,
-        caller,
         account,
         version,
     };
+    let subscriber =
+        Subscriber { reader, caller, outage, tokens: app.tokens.subscribe(), stopping: app.stopping.subscribe() };
     let preamble = futures_util::stream::once(async { Ok::<_, Infallible>(preamble) });
-    let events = unfold(Some(subscriber), |subscriber| async {
-        let mut subscriber = subscriber?;
-        if let Some(event) = subscriber.caught_up() {
-            return Some((Ok(event.into()), None));
-        }
-        Some(match subscriber.next_chunk().await? {
-            Ok(part) => (Ok(part), Some(subscriber)),
-            Err(problem) => (Ok(subscriber.version.closing_event(&problem).into()), None),
-        })
-    });
+    let events = subscriber.into_stream();
     Ok(stream(Body::from_stream(futures_util::StreamExt::chain(preamble, events))))
 }
 
@@ -192,9 +182,53 @@ impl Version {
     }
 }
 
+/// One client's stream, and the signals that end it early.
 struct Subscriber {
-    feed: Arc<Feed>,
+    reader: EventReader,
     caller: Caller,
+    outage: watch::Receiver<&'static str>,
+    tokens: watch::Receiver<Arc<Tokens>>,
+    stopping: watch::Receiver<bool>,
+}
+
+impl Subscriber {
+    fn into_stream(self) -> impl Stream<Item = Result<Bytes, Infallible>> {
+        // The state becomes `None` with the last event, which ends the stream at the next poll.
+        unfold(Some(self), |subscriber| async {
+            let mut subscriber = subscriber?;
+            if let Some(event) = subscriber.reader.caught_up() {
+                return Some((Ok(event.into()), None));
+            }
+            match subscriber.next_chunk().await? {
+                Ok(chunk) => Some((Ok(chunk), Some(subscriber))),
+                Err(problem) => Some((Ok(subscriber.reader.version.closing_event(&problem).into()), None)),
+            }
+        })
+    }
+
+    /// Returns the next chunk, or the reason why the stream ends. `None` if the token was revoked or has expired, or
+    /// the gateway is stopping.
+    async fn next_chunk(&mut self) -> Option<Result<Bytes, Problem>> {
+        let Self { reader, caller, outage, tokens, stopping } = self;
+        let outage = async {
+            let _ = outage.changed().await;
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "no_quorum", *outage.borrow())
+        };
+        // The reasons to stop come first, so that a revoked token gets no further events even if some are ready.
+        tokio::select! {
+            biased;
+            () = async { _ = stopping.wait_for(|stopping| *stopping).await } => None,
+            () = async { _ = tokens.wait_for(|tokens| !tokens.have(&caller.token)).await } => None,
+            () = caller.token.expiry() => None,
+            problem = outage => Some(Err(problem)),
+            chunk = reader.events_or_heartbeat(&caller.token.rights) => Some(chunk),
+        }
+    }
+}
+
+/// Reads the events of one stream from the feed, block by block.
+struct EventReader {
+    feed: Arc<Feed>,
     /// The only account whose events are wanted.
     account: Option<Account>,
     version: Version,
@@ -207,91 +241,77 @@ struct Subscriber {
     /// When reading the next block started to fail.
     failing_since: Option<Instant>,
     head: watch::Receiver<u64>,
-    outage: watch::Receiver<&'static str>,
-    tokens: watch::Receiver<Arc<Tokens>>,
-    stopping: watch::Receiver<bool>,
 }
 
-impl Subscriber {
+impl EventReader {
     /// The last event of a stream that has passed `until`. Its cursor spares the next poll the blocks that held nothing
     /// for this subscriber.
     fn caught_up(&self) -> Option<String> {
         let height = self.until.filter(|until| *until < self.next.height)?;
-        let hash = self.last_block.map(|(_, hash)| hash).filter(|_| self.version == Version::Two);
+        let hash = match self.version {
+            Version::One => None,
+            Version::Two => self.last_block.map(|(_, hash)| hash),
+        };
         let cursor = Cursor { hash, ..Cursor::end_of(height) };
         Some(format!("id: {cursor}\nevent: caught_up\ndata: {}\n\n", json!({ "height": height })))
     }
 
-    /// Returns the next chunk, or the reason why the stream ends. `None` if the token was revoked or has expired, or
-    /// the gateway is stopping.
-    async fn next_chunk(&mut self) -> Option<Result<Bytes, Problem>> {
+    /// Waits for the next events that the token may see. Returns a heartbeat if there are none in time.
+    async fn events_or_heartbeat(&mut self, rights: &Rights) -> Result<Bytes, Problem> {
         let until = self.until.unwrap_or(u64::MAX);
-        let Self {
-            feed,
-            caller,
-            account,
-            version,
-            next,
-            last_block,
-            failing_since,
-            head,
-            outage,
-            tokens,
-            stopping,
-            ..
-        } = self;
-        let part = async {
-            let heartbeat = Instant::now() + HEARTBEAT;
-            // Heartbeats are also due while it scans blocks that hold nothing for this token.
-            while Instant::now() < heartbeat && next.height <= until {
-                if timeout_at(heartbeat, head.wait_for(|head| *head >= next.height)).await.is_err() {
-                    break;
-                }
-                match feed.block(next.height).await {
-                    Ok(events) => {
-                        *failing_since = None;
-                        if let Some((height, hash)) = last_block.replace((events.height, events.hash))
-                            && hash != if height == events.height { events.hash } else { events.previous }
-                        {
-                            let why =
-                                format!("block {height} has been replaced: the ledger was restored from a backup");
-                            return Err(Problem::usage("unknown_cursor", why));
-                        }
-                        let formatted =
-                            events.part(&caller.token.rights, account.as_ref(), next.index, *version == Version::Two);
-                        let Some((part, after)) = formatted else {
-                            tracing::error!("a cached event is corrupt and is read again; test this machine's memory");
-                            feed.clear_cache();
-                            continue;
-                        };
-                        *next = after;
-                        if !part.is_empty() {
-                            return Ok(part.into());
-                        }
-                    }
-                    Err(error) => {
-                        // Heartbeats would say that all is well.
-                        if failing_since.get_or_insert_with(Instant::now).elapsed() >= HEARTBEAT {
-                            return Err(error.into());
-                        }
-                        tracing::debug!("cannot read a block for an event stream; retrying: {error}");
-                        sleep(RETRY_PAUSE).await;
-                    }
-                }
+        let heartbeat = Instant::now() + HEARTBEAT;
+        // Heartbeats are also due while it scans blocks that hold nothing for this token.
+        while Instant::now() < heartbeat && self.next.height <= until {
+            let height = self.next.height;
+            if timeout_at(heartbeat, self.head.wait_for(|head| *head >= height)).await.is_err() {
+                break;
             }
-            Ok(Bytes::from_static(b":\n\n"))
-        };
-        let outage = async {
-            let _ = outage.changed().await;
-            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "no_quorum", *outage.borrow())
-        };
-        tokio::select! {
-            biased;
-            () = async { _ = stopping.wait_for(|stopping| *stopping).await } => None,
-            () = async { _ = tokens.wait_for(|tokens| !tokens.have(&caller.token)).await } => None,
-            () = caller.token.expiry() => None,
-            problem = outage => Some(Err(problem)),
-            part = part => Some(part),
+            match self.feed.block(height).await {
+                Ok(events) => {
+                    self.failing_since = None;
+                    self.enter_block(&events)?;
+                    if let Some(chunk) = self.take_chunk(&events, rights) {
+                        return Ok(chunk);
+                    }
+                }
+                Err(error) => self.pause_or_give_up(error).await?,
+            }
         }
+        Ok(Bytes::from_static(b":\n\n"))
+    }
+
+    /// Records the block that is read next, and fails unless it is the last block again or continues it.
+    fn enter_block(&mut self, events: &Events) -> Result<(), Problem> {
+        let Some((height, hash)) = self.last_block.replace((events.height, events.hash)) else { return Ok(()) };
+        let current = if height == events.height { events.hash } else { events.previous };
+        if hash != current {
+            let why = format!("block {height} has been replaced: the ledger was restored from a backup");
+            return Err(Problem::usage("unknown_cursor", why));
+        }
+        Ok(())
+    }
+
+    /// Formats the next events of a block and moves past them. `None` if the token may see none of them, or if the
+    /// block must be read again.
+    fn take_chunk(&mut self, events: &Events, rights: &Rights) -> Option<Bytes> {
+        let with_hash = self.version == Version::Two;
+        let Some((text, after)) = events.part(rights, self.account.as_ref(), self.next.index, with_hash) else {
+            tracing::error!("a cached event is corrupt and is read again; test this machine's memory");
+            self.feed.clear_cache();
+            return None;
+        };
+        self.next = after;
+        if text.is_empty() { None } else { Some(text.into()) }
+    }
+
+    /// Pauses after a failed read. Gives up once reads have failed for as long as a heartbeat takes, because further
+    /// heartbeats would say that all is well.
+    async fn pause_or_give_up(&mut self, error: ApiError) -> Result<(), Problem> {
+        if self.failing_since.get_or_insert_with(Instant::now).elapsed() >= HEARTBEAT {
+            return Err(error.into());
+        }
+        tracing::debug!("cannot read a block for an event stream; retrying: {error}");
+        sleep(RETRY_PAUSE).await;
+        Ok(())
     }
 }

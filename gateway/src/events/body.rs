@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
-    Account, Entry, EntryLine, Header, HoldRef, LineKind, Operation, Outcome, Pending, RelatedHold, Request, RequestId,
-    Step, Transaction,
+    Account, Entry, EntryLine, Header, HoldRef, LineKind, Metadata, Operation, Outcome, Pending, RelatedHold, Request,
+    RequestId, Step, Transaction,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -100,7 +100,9 @@ impl EventBody {
         }
         rights.redact_entry(&mut self.entry, false, &[]);
         rights.redact_legs(&mut self.movements);
-        self.step_count.take_if(|_| rights.is_confined());
+        if rights.is_confined() {
+            self.step_count = None;
+        }
     }
 }
 
@@ -117,75 +119,143 @@ pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending, holds: 
 
 /// The events of an entry. Those of steps lack the transaction's metadata and `last`.
 pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Described> {
-    let request = &entry.request;
-    let is_committed = entry.outcome == Outcome::Committed;
-    let find = |id: &RequestId| holds.states.get(id).filter(|_| is_committed);
+    let lines = lines_of(entry, holds);
+    let builder = EventBuilder::new(header, entry, holds, &lines);
+    match entry.request.transaction() {
+        Some(transaction) if entry.outcome == Outcome::Committed => builder.step_events(transaction, &lines),
+        _ => vec![builder.request_event(&lines)],
+    }
+}
+
+/// The lines that an entry's events are made of. Only those of a committed entry are completed from their holds.
+fn lines_of<'a>(entry: &'a Entry, holds: &'a Holds) -> Vec<EntryLine<'a>> {
     let mut lines = Vec::new();
-    entry.for_each_line(|id| find(id).map(HoldRef::from), |line| lines.push(line));
+    if entry.outcome == Outcome::Committed {
+        entry.for_each_line(|id| holds.states.get(id).map(HoldRef::from), |line| lines.push(line));
+        return lines;
+    }
+    entry.for_each_line(|_| None, |line| lines.push(line));
     // The event of a refused transaction goes only to the accounts that its steps spell out.
-    if !is_committed && request.transaction().is_some() {
+    if entry.request.transaction().is_some() {
         lines.retain(|line| line.refunds.is_none());
     }
-    // A single line is sent only to tokens that may read its hold.
-    let mut without_memo = BTreeSet::new();
-    if lines.len() > 1 {
-        entry.for_each_line(
-            |_| None,
-            |line| without_memo.extend(line.memo.is_empty().then_some((line.step, line.refunded_step))),
-        );
-    }
-    let inherits =
-        |line: &EntryLine<'_>| !line.memo.is_empty() && without_memo.contains(&(line.step, line.refunded_step));
-    let step_count = request.operation.has_steps().then(|| request.operation.steps().count());
-    let event = |body: EntryBody, lines: &[EntryLine<'_>]| {
-        let hold = lines.first().and_then(|line| {
-            let id = line.hold?;
-            match line.kind {
-                LineKind::Hold => Some(HoldBody::new(id, &RelatedHold::placed_by(entry, id, header.time_ms)?.pending)),
-                kind if kind.ends_hold() => Some(HoldBody::new(id, &find(id)?.0)),
-                _ => None,
-            }
-        });
-        let changes_hold = |kind: LineKind| kind.captures() || matches!(kind, LineKind::Void | LineKind::Adjust);
-        let changed = lines.first().filter(|line| is_committed && changes_hold(line.kind)).and_then(|line| line.hold);
-        let moved = || lines.iter().filter(|line| line.moved);
-        let indexes = |is_wanted: &dyn Fn(&EntryLine<'_>) -> bool| {
-            moved().enumerate().filter(|(_, line)| is_wanted(line)).map(|(index, _)| index).collect::<Vec<_>>()
-        };
-        let drawn = indexes(&|line| request.transaction().is_some_and(|all| is_drawn(all, line)));
-        let movements = moved().map(LegBody::from).collect();
-        Described {
-            body: EventBody { movements, hold, step_count, ..plain(header, body) },
-            accounts: lines.iter().flat_map(EntryLine::accounts).cloned().collect(),
-            private: Private { inheriting: indexes(&inherits), drawn, refused: None },
-            hold_metadata: changed.and_then(|id| holds.metadata.get(id)).cloned(),
+    lines
+}
+
+/// What all events of one entry are built from.
+struct EventBuilder<'a> {
+    header: &'a Header,
+    entry: &'a Entry,
+    holds: &'a Holds,
+    step_count: Option<usize>,
+    /// The lines for which the entry itself records no memo, by their step and their refunded step.
+    without_memo: BTreeSet<(usize, Option<usize>)>,
+}
+
+impl<'a> EventBuilder<'a> {
+    fn new(header: &'a Header, entry: &'a Entry, holds: &'a Holds, lines: &[EntryLine<'_>]) -> Self {
+        let mut without_memo = BTreeSet::new();
+        // A single line is sent only to tokens that may read its hold, so its memo needs no protection.
+        if lines.len() > 1 {
+            let note = |line: EntryLine<'_>| {
+                if line.memo.is_empty() {
+                    without_memo.insert((line.step, line.refunded_step));
+                }
+            };
+            entry.for_each_line(|_| None, note);
         }
-    };
-    let Some(transaction) = request.transaction().filter(|_| is_committed) else {
-        let mut event = event(EntryBody::from(entry), &lines);
+        let operation = &entry.request.operation;
+        let step_count = operation.has_steps().then(|| operation.steps().count());
+        Self { header, entry, holds, step_count, without_memo }
+    }
+
+    /// The only event of a request that is not a committed transaction.
+    fn request_event(&self, lines: &[EntryLine<'_>]) -> Described {
+        let request = &self.entry.request;
+        let mut event = self.event(EntryBody::from(self.entry), lines);
         event.accounts.extend(request.operation.managed_accounts().cloned());
-        event.private.refused = involves_draw(request).then(|| entry.clone());
-        return vec![event];
-    };
-    let mut rest = &lines[..];
-    let events = transaction.steps.iter().enumerate().map(|(number, step)| {
-        let own;
-        (own, rest) = rest.split_at(rest.partition_point(|line| line.step == number));
-        let placed = own.first().filter(|line| line.kind == LineKind::Hold).and_then(|line| line.hold);
-        let id = placed.map_or_else(|| format!("{}/{number}", request.id), ToString::to_string);
-        let mut event = event(EntryBody { id, ..as_single_verb(request, transaction, step, own) }, own);
+        if involves_draw(request) {
+            event.private.refused = Some(self.entry.clone());
+        }
+        event
+    }
+
+    /// One event for each step of a committed transaction. `lines` are in the order of their steps.
+    fn step_events(&self, transaction: &Transaction, mut lines: &[EntryLine<'_>]) -> Vec<Described> {
+        let mut events = Vec::with_capacity(transaction.steps.len());
+        for number in 0..transaction.steps.len() {
+            let (own, later) = lines.split_at(lines.partition_point(|line| line.step == number));
+            events.push(self.step_event(transaction, number, own));
+            lines = later;
+        }
+        events
+    }
+
+    fn step_event(&self, transaction: &Transaction, number: usize, lines: &[EntryLine<'_>]) -> Described {
+        let request = &self.entry.request;
+        let step = &transaction.steps[number];
+        let placed_hold = lines.first().filter(|line| line.kind == LineKind::Hold).and_then(|line| line.hold);
+        let id = match placed_hold {
+            Some(hold) => hold.to_string(),
+            None => format!("{}/{number}", request.id),
+        };
+        let mut event = self.event(EntryBody { id, ..as_single_verb(request, transaction, step, lines) }, lines);
+        // These steps concern accounts that no line names.
         match step {
             Step::Open { account, .. } => event.accounts.push(account.clone()),
-            Step::Draw { from, to, .. } if own.is_empty() => event.accounts.extend(from.iter().chain([to]).cloned()),
+            Step::Draw { from, to, .. } if lines.is_empty() => event.accounts.extend(from.iter().chain([to]).cloned()),
             _ => {}
         }
-        let body = &mut event.body;
-        body.transaction = Some(request.id.to_string());
-        body.step = Some(number);
-        body.forced = step.is_forced().then_some(true);
+        event.body.transaction = Some(request.id.to_string());
+        event.body.step = Some(number);
+        event.body.forced = step.is_forced().then_some(true);
         event
-    });
-    events.collect()
+    }
+
+    /// The event that has this body and these lines.
+    fn event(&self, body: EntryBody, lines: &[EntryLine<'_>]) -> Described {
+        let movements = lines.iter().filter(|line| line.moved).map(LegBody::from).collect();
+        let hold = lines.first().and_then(|line| self.placed_or_ended_hold(line));
+        Described {
+            body: EventBody { movements, hold, step_count: self.step_count, ..plain(self.header, body) },
+            accounts: lines.iter().flat_map(EntryLine::accounts).cloned().collect(),
+            private: self.private_movements(lines),
+            hold_metadata: lines.first().and_then(|line| self.metadata_of_changed_hold(line)),
+        }
+    }
+
+    fn placed_or_ended_hold(&self, line: &EntryLine<'_>) -> Option<HoldBody> {
+        let id = line.hold?;
+        if line.kind == LineKind::Hold {
+            Some(HoldBody::new(id, &RelatedHold::placed_by(self.entry, id, self.header.time_ms)?.pending))
+        } else if line.kind.ends_hold() && self.entry.outcome == Outcome::Committed {
+            Some(HoldBody::new(id, &self.holds.states.get(id)?.0))
+        } else {
+            None
+        }
+    }
+
+    fn metadata_of_changed_hold(&self, line: &EntryLine<'_>) -> Option<Arc<str>> {
+        let changes_hold = line.kind.captures() || matches!(line.kind, LineKind::Void | LineKind::Adjust);
+        if !changes_hold || self.entry.outcome != Outcome::Committed {
+            return None;
+        }
+        self.holds.metadata.get(line.hold?).cloned()
+    }
+
+    /// Finds the movements among these lines that a restricted token may have to be denied, in whole or in part.
+    fn private_movements(&self, lines: &[EntryLine<'_>]) -> Private {
+        let mut private = Private::default();
+        for (index, line) in lines.iter().filter(|line| line.moved).enumerate() {
+            if !line.memo.is_empty() && self.without_memo.contains(&(line.step, line.refunded_step)) {
+                private.inheriting.push(index);
+            }
+            if self.entry.request.transaction().is_some_and(|transaction| is_drawn(transaction, line)) {
+                private.drawn.push(index);
+            }
+        }
+        private
+    }
 }
 
 /// Whether a line is that of a draw, or of its refund.
@@ -206,8 +276,8 @@ fn as_single_verb(request: &Request, transaction: &Transaction, step: &Step, lin
         step => step.operation(),
     };
     if let Some(operation) = operation {
-        let (metadata, limit) = Default::default();
-        let request = Request { id: id.clone(), by: by.clone(), date: *date, metadata, operation, limit };
+        let metadata = Metadata::default();
+        let request = Request { id: id.clone(), by: by.clone(), date: *date, metadata, operation, limit: None };
         return EntryBody::from(&Entry { request, outcome: Outcome::Committed });
     }
     let mut body = bare_entry(id, if is_partial { "partial_post" } else { step.op() });
@@ -244,18 +314,17 @@ fn bare_entry(id: &RequestId, verb: &str) -> EntryBody {
 }
 
 fn plain(&Header { height, time_ms, .. }: &Header, entry: EntryBody) -> EventBody {
-    let (movements, hold, transaction, step, step_count, last, forced) = Default::default();
     EventBody {
         entry,
         height,
         time_ms,
-        movements,
-        hold,
-        transaction,
-        step,
-        step_count,
-        last,
-        forced,
+        movements: Vec::new(),
+        hold: None,
         hold_metadata: None,
+        transaction: None,
+        step: None,
+        step_count: None,
+        last: None,
+        forced: None,
     }
 }

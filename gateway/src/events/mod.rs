@@ -8,5 +8,6 @@ mod failures;
 mod feed;
 mod holds;
 
+pub(crate) use block::Events;
 pub use body::EventBody;
 pub use feed::Feed;

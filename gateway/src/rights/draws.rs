@@ -4,7 +4,9 @@
 //! draw that would have moved only the money that it can see anyway, in the statements of its own accounts. The request
 //! itself is rewritten, so that no page or body made from it can show more.
 
-use raftbank_client::ledger::{Account, Amount, Effect, Money, Operation, Original, Request, Step, Transaction};
+use raftbank_client::ledger::{
+    Account, Amount, Effect, Money, Operation, Original, RefundedParts, Request, Step, Transaction,
+};
 use raftbank_client::{RefundablePart, Shown};
 
 use super::Rights;
@@ -35,61 +37,17 @@ impl Rights {
             return;
         }
         let Operation::Transaction(transaction) = &mut request.operation else { return };
-        let refunded = transaction.refunded_parts();
-        let mut steps = Vec::new();
-        let mut effects = Vec::new();
         let is_refused = transaction.effects.is_empty();
-        for (number, step) in transaction.steps.iter().enumerate() {
-            let all = transaction.effects_of(number);
-            let is_hidden = |effect: &Effect| {
-                draw_behind(transaction, step, effect.part.into()).is_some_and(|draw| self.hides_sources(draw))
-                    && !self.sees(&effect.from)
-                    && !self.sees(&effect.to)
-            };
-            let mut shown: Vec<_> = all.iter().filter(|effect| !is_hidden(effect)).cloned().collect();
-            let recorded = step;
-            let mut step = step.clone();
-            if self.hides_sources(&step) {
-                self.reduce(&mut step, &mut shown, !all.is_empty());
-            } else if let Step::Refund { amount: amount @ Some(_), .. } = &mut step
-                && shown.len() < all.len()
-            {
-                *amount = sum(&shown);
-            } else if is_refused
-                && let (Step::Refund { request, step: part, .. }, Step::Refund { amount, .. }) = (recorded, &mut step)
-            {
-                let is_secret = |(number, _): &(u8, _)| {
-                    let draw = draw_behind(transaction, recorded, (*number).into());
-                    matches!(draw, Some(draw @ Step::Draw { to, .. }) if self.hides_sources(draw) && !self.sees(to))
-                };
-                amount.take_if(|_| refunded.of(request, *part).iter().any(is_secret));
-            }
-            steps.push(step);
-            effects.append(&mut shown);
+        let (steps, effects) = self.visible_steps_and_effects(transaction, is_refused);
+        self.redact_blamed_source(transaction);
+        // The recorded limit is what the stated amounts have left of a token's limit, so it would reveal them.
+        if steps != transaction.steps {
+            request.limit = None;
         }
-        drop(refunded);
-        if let Some(failure) = &mut transaction.failure {
-            let step = transaction.steps.get(usize::from(failure.step));
-            let may_blame_source = matches!(step, Some(Step::Draw { .. } | Step::Refund { .. }));
-            failure.account.take_if(|account| may_blame_source && !self.sees(account));
-        }
-        // It is what the stated amounts have left of a token's limit.
-        request.limit.take_if(|_| steps != transaction.steps);
         transaction.steps = steps;
         transaction.effects = effects;
         for original in &mut transaction.originals {
-            let Operation::Transaction(paid) = &mut original.operation else { continue };
-            for step in paid.steps.iter_mut().filter(|step| self.hides_sources(step)) {
-                let Step::Draw { from, to, amount, .. } = step else { continue };
-                // A refused refund takes its line from here. The payee knows the amount and an only source. One of
-                // several sources may have given nothing, and then knows nothing of the payment.
-                let is_payee = self.sees(to);
-                let is_only = from.len() == 1;
-                from.retain(
-                    |source| if is_refused { is_payee && (is_only || self.sees(source)) } else { self.sees(source) },
-                );
-                amount.take_if(|_| !(is_refused && is_payee));
-            }
+            self.redact_original(original, is_refused);
         }
     }
 
@@ -117,23 +75,101 @@ impl Rights {
         matches!(step, Step::Draw { from, .. } if !from.iter().all(|source| source.is_world() || self.sees(source)))
     }
 
-    /// `shown` are the draw's visible effects. `has_moved`: it has any effects.
-    fn reduce(&self, step: &mut Step, shown: &mut [Effect], has_moved: bool) {
-        let Step::Draw { from, to, amount, .. } = step else { return };
-        if has_moved {
-            *from = shown.iter().map(|effect| effect.from.clone()).collect();
-            *amount = sum(shown);
-            return {
-                for (position, effect) in (0..).zip(shown) {
-                    effect.part = position;
+    /// The steps and effects that the token gets in place of the recorded ones.
+    fn visible_steps_and_effects(&self, transaction: &Transaction, is_refused: bool) -> (Vec<Step>, Vec<Effect>) {
+        let refunded = transaction.refunded_parts();
+        let mut steps = Vec::new();
+        let mut effects = Vec::new();
+        for (number, recorded) in transaction.steps.iter().enumerate() {
+            let all = transaction.effects_of(number);
+            let mut shown: Vec<_> =
+                all.iter().filter(|effect| !self.hides_effect(transaction, recorded, effect)).cloned().collect();
+            let mut step = recorded.clone();
+            if self.hides_sources(recorded) {
+                if all.is_empty() {
+                    self.reduce_draw_without_effects(&mut step);
+                } else {
+                    reduce_draw_to(&mut step, &mut shown);
                 }
-            };
+            } else if let Step::Refund { amount: amount @ Some(_), .. } = &mut step {
+                if shown.len() < all.len() {
+                    *amount = sum(&shown);
+                } else if is_refused && self.hides_refused_amount(transaction, &refunded, recorded) {
+                    *amount = None;
+                }
+            }
+            steps.push(step);
+            effects.append(&mut shown);
         }
-        // A refused draw has one line, from its last source, which both of its parties have in their histories.
+        (steps, effects)
+    }
+
+    /// Whether an effect of `step` belongs to a draw with hidden sources, and moves money between other accounts.
+    fn hides_effect(&self, transaction: &Transaction, step: &Step, effect: &Effect) -> bool {
+        draw_behind(transaction, step, effect.part.into()).is_some_and(|draw| self.hides_sources(draw))
+            && !self.sees(&effect.from)
+            && !self.sees(&effect.to)
+    }
+
+    /// Whether a step of a refused transaction refunds a draw with hidden sources whose payee is hidden too.
+    fn hides_refused_amount(&self, transaction: &Transaction, refunded: &RefundedParts<'_>, refund: &Step) -> bool {
+        let Step::Refund { request, step, .. } = refund else { return false };
+        refunded.of(request, *step).iter().any(|(part, _)| match draw_behind(transaction, refund, (*part).into()) {
+            Some(draw @ Step::Draw { to, .. }) => self.hides_sources(draw) && !self.sees(to),
+            _ => false,
+        })
+    }
+
+    /// A refused draw has one line, from its last source, which both of its parties have in their histories. So these
+    /// two keep that source and the amount.
+    fn reduce_draw_without_effects(&self, step: &mut Step) {
+        let Step::Draw { from, to, amount, .. } = step else { return };
         let sees_line = |last: &Account| amount.is_some() && (self.sees(last) || self.sees(to));
         let last = from.last().cloned().filter(sees_line);
         from.retain(|source| self.sees(source) || last.as_ref() == Some(source));
-        *amount = amount.filter(|_| last.is_some());
+        if last.is_none() {
+            *amount = None;
+        }
+    }
+
+    /// Removes the account at fault from the failure of a draw or a refund, unless the token may see that account.
+    fn redact_blamed_source(&self, transaction: &mut Transaction) {
+        let Some(failure) = &mut transaction.failure else { return };
+        let step = transaction.steps.get(usize::from(failure.step));
+        if matches!(step, Some(Step::Draw { .. } | Step::Refund { .. })) {
+            failure.account.take_if(|account| !self.sees(account));
+        }
+    }
+
+    /// Reduces the draws of a payment that a refund quotes. `is_refused` is about the refund.
+    fn redact_original(&self, original: &mut Original, is_refused: bool) {
+        let Operation::Transaction(paid) = &mut original.operation else { return };
+        for step in paid.steps.iter_mut().filter(|step| self.hides_sources(step)) {
+            let Step::Draw { from, to, amount, .. } = step else { continue };
+            if !is_refused {
+                from.retain(|source| self.sees(source));
+                *amount = None;
+            } else if self.sees(to) {
+                // A refused refund takes its line from here. The payee knows the amount and an only source.
+                if from.len() > 1 {
+                    from.retain(|source| self.sees(source));
+                }
+            } else {
+                // One of several sources may have given nothing, and then knows nothing of the payment.
+                from.clear();
+                *amount = None;
+            }
+        }
+    }
+}
+
+/// Rewrites a draw as the one that would have caused only the effects in `shown`, and renumbers those to match.
+fn reduce_draw_to(step: &mut Step, shown: &mut [Effect]) {
+    let Step::Draw { from, amount, .. } = step else { return };
+    *from = shown.iter().map(|effect| effect.from.clone()).collect();
+    *amount = sum(shown);
+    for (position, effect) in (0..).zip(shown) {
+        effect.part = position;
     }
 }
 

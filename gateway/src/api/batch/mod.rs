@@ -1,14 +1,17 @@
 //! Batches: independent transfers, each with its own id and outcome.
 
+mod dry_run;
+
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::vec;
 
 use axum::extract::{self, State};
 use axum::response::Response;
-use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult, codes};
+use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody, null_as_default};
-use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
+use raftbank_client::ledger::Request;
 use raftbank_client::{ApiError, Culprit, Facts, Form, STALE_FACTS, Warning, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -120,43 +123,59 @@ async fn batch(
     caller.send_many(rows.len())?;
     let notation = &body.notation()?;
     if mode.is_dry_run {
-        let mut requests = Vec::new();
-        let mut warnings = build(&app, &caller, &rows, notation, &mut |request| requests.push(request)).await?;
-        let mut results = Box::pin(dry_run(&caller, &rows, requests)).await?;
-        for (row, result) in results.iter_mut().enumerate() {
-            result.warn(warnings.remove(&row).unwrap_or_default());
-        }
-        for result in &mut results {
-            result.warn(mode.warning());
-        }
-        let misdating = date_warning(&caller).await;
-        for result in &mut results {
-            result.warn(misdating.clone());
-        }
-        return Ok(json(&Results { results }, Some(permit)));
+        let results = rehearse(&app, &caller, &rows, notation, mode).await?;
+        Ok(json(&results, Some(permit)))
+    } else {
+        let bytes = execute(&app, &caller, &rows, notation, mode).await?;
+        Ok(json::response(bytes, Some(permit)))
     }
-    let Encoded { parts, rejections, mut warnings } = encode(&app, &caller, &rows, notation).await?;
-    let (sent, misdating) = tokio::join!(send(&caller, parts), date_warning(&caller));
-    // One result for each row that was not rejected.
-    let (sent, culprits) = sent?;
-    let mut sent = sent.into_iter();
-    let mut culprits = culprits.into_iter();
-    let mut outcome = |row: &Row<'_>| -> Result<WrittenBody, Problem> {
-        let written = sent.next().unwrap_or_else(|| Err(missing()))?;
-        Problem::unless_committed(&written).map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
-        Ok(WrittenBody::new(&row.id, &written, &[]))
-    };
-    // `Results`, serialised row by row: a list of them would be three times the size of the JSON.
+}
+
+/// Returns the results that the batch would have, and records nothing.
+async fn rehearse(
+    app: &App,
+    caller: &Caller,
+    rows: &[Row<'_>],
+    notation: &Notation,
+    mode: Mode,
+) -> Result<Results, Problem> {
+    let mut requests = Vec::new();
+    let by_row = build(app, caller, rows, notation, &mut |request| requests.push(request)).await?;
+    let mut results = Box::pin(dry_run::results(caller, rows, requests)).await?;
+    let mut warnings = BatchWarnings { by_row, mode, misdating: date_warning(caller).await };
+    for (position, result) in results.iter_mut().enumerate() {
+        warnings.attach(position, result);
+    }
+    Ok(Results { results })
+}
+
+/// Executes the batch, and returns its [`Results`] as JSON.
+async fn execute(
+    app: &App,
+    caller: &Caller,
+    rows: &[Row<'_>],
+    notation: &Notation,
+    mode: Mode,
+) -> Result<Vec<u8>, Problem> {
+    let Encoded { parts, rejections, warnings: by_row } = encode(app, caller, rows, notation).await?;
+    let (replies, misdating) = tokio::join!(send(caller, parts), date_warning(caller));
+    let mut replies = replies?;
+    let mut warnings = BatchWarnings { by_row, mode, misdating };
+    // The results are serialised row by row, because a list of them would be three times the size of the JSON.
     let mut bytes = Vec::with_capacity(rows.len() * RESULT_BYTES);
     let mut statuses = Vec::with_capacity(rows.len());
     bytes.extend_from_slice(br#"{"results":["#);
-    for (row, rejection) in rows.iter().zip(rejections) {
-        let outcome = rejection.map_or_else(|| outcome(row), |problem| Err(*problem));
-        let mut result = outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done);
-        result.warn(warnings.remove(&statuses.len()).unwrap_or_default());
-        result.warn(mode.warning());
-        result.warn(misdating.clone());
-        if !statuses.is_empty() {
+    for (position, (row, rejection)) in rows.iter().zip(rejections).enumerate() {
+        let outcome = match rejection {
+            Some(problem) => Err(*problem),
+            None => replies.next_outcome(row),
+        };
+        let mut result = match outcome {
+            Ok(written) => RowResult::Done(written),
+            Err(problem) => RowResult::Problem(problem.of(&row.id)),
+        };
+        warnings.attach(position, &mut result);
+        if position > 0 {
             bytes.push(b',');
         }
         json::append(&mut bytes, &result);
@@ -164,7 +183,23 @@ async fn batch(
     }
     bytes.extend_from_slice(b"]}");
     app.metrics.batch(statuses);
-    Ok(json::response(bytes, Some(permit)))
+    Ok(bytes)
+}
+
+/// The warnings about single rows, and those that every row repeats.
+struct BatchWarnings {
+    by_row: Warnings,
+    mode: Mode,
+    /// From [`date_warning`].
+    misdating: Option<String>,
+}
+
+impl BatchWarnings {
+    fn attach(&mut self, position: usize, result: &mut RowResult) {
+        result.warn(self.by_row.remove(&position).unwrap_or_default());
+        result.warn(self.mode.warning());
+        result.warn(self.misdating.clone());
+    }
 }
 
 /// A node's reply to a batch has no room for warnings. If the calendar cannot be read, the outcomes must still be reported.
@@ -243,24 +278,35 @@ async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: &Notatio
     Ok(Encoded { parts, rejections, warnings })
 }
 
+/// What the node has replied for the rows that were sent, in their order.
+struct Replies {
+    results: vec::IntoIter<WriteResult>,
+    /// One for each result that is a refusal.
+    culprits: vec::IntoIter<Culprit>,
+}
+
+impl Replies {
+    /// Takes the outcome of `row`, which must be the next row that was sent.
+    fn next_outcome(&mut self, row: &Row<'_>) -> Result<WrittenBody, Problem> {
+        let written = self.results.next().unwrap_or_else(|| Err(missing()))?;
+        match Problem::unless_committed(&written) {
+            Ok(()) => Ok(WrittenBody::new(&row.id, &written, &[])),
+            Err(problem) => Err(problem.blaming(&self.culprits.next().unwrap_or_default())),
+        }
+    }
+}
+
 /// Sends the parts of a batch in sequence, and stops at the first that fails.
 ///
 /// # Errors
 /// The first part fails, so nothing else was sent.
-async fn send(caller: &Caller, parts: Vec<Many>) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
+async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Replies, ApiError> {
     let mut results = Vec::new();
     let mut culprits = Vec::new();
     let mut failed = false;
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
         let count = part.len();
-        let sent = match failed {
-            false => caller.client().execute_many(part).await,
-            true => Err(ApiError::new(
-                FailKind::NotExecuted,
-                "not_sent",
-                "not sent because an earlier part of the batch failed",
-            )),
-        };
+        let sent = if failed { Err(not_sent()) } else { caller.client().execute_many(part).await };
         match sent {
             Ok((sent, blamed)) => {
                 results.extend(sent);
@@ -273,65 +319,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<(Vec<WriteResult>, Ve
             }
         }
     }
-    Ok((results, culprits))
-}
-
-/// Returns the outcome that each transfer would have after those before it.
-///
-/// A node dry-runs one request at a time. So each transfer is tried alone for everything but the balances. The rest are
-/// then tried as the steps of a transaction, leaving out the refused step until none is refused.
-async fn dry_run(
-    caller: &Caller,
-    rows: &[Row<'_>],
-    requests: Vec<Result<Request, Problem>>,
-) -> Result<Vec<RowResult>, Problem> {
-    if rows.len() > STEPS_MAX || rows.iter().map(|row| &row.id).collect::<BTreeSet<_>>().len() < rows.len() {
-        let why = format!("a dry run takes up to {STEPS_MAX} transfers, and their ids must differ");
-        return Err(Problem::usage("bad_batch", why));
-    }
-    let client = caller.client();
-    let mut results = Vec::new();
-    let mut steps = Vec::new();
-    let mut free_id = None;
-    for (row, request) in rows.iter().zip(requests) {
-        results.push(match request {
-            Err(problem) => Err(problem),
-            Ok(request) => match client.dry_run(&request).await {
-                Err(error) if error.kind == FailKind::Refused => Err(error.into()),
-                Err(error) => return Err(error.into()),
-                Ok(run) => match (Problem::unless_committed(&run.written), request.operation) {
-                    (Err(problem), _) if run.written.duplicate || !depends_on_balances(&problem) => {
-                        Err(problem.blaming(&run.culprit))
-                    }
-                    (_, operation) => {
-                        if let (Operation::Transfer { from, to, amount, memo }, false) =
-                            (operation, run.written.duplicate)
-                        {
-                            steps.push((results.len(), Step::Transfer(Leg { from, to, amount, memo })));
-                            free_id = Some(request.id);
-                        }
-                        Ok(WrittenBody { dry_run: Some(true), ..WrittenBody::new(&row.id, &run.written, &[]) })
-                    }
-                },
-            },
-        });
-    }
-    while let Some(id) = free_id.clone().filter(|_| !steps.is_empty()) {
-        let together = Transaction::new(steps.iter().map(|(_, step)| step.clone()).collect(), Vec::new());
-        let run =
-            client.dry_run(&raftbank_client::request(id, None, Operation::Transaction(Box::new(together)))?).await?;
-        let Err(problem) = Problem::unless_committed(&run.written) else { break };
-        let Some(step) = run.culprit.step.filter(|step| *step < steps.len()) else { return Err(problem.of_dry_run()) };
-        results[steps.remove(step).0] = Err(problem.blaming(&Culprit { step: None, ..run.culprit }));
-    }
-    let result = |(row, result): (&Row<'_>, Result<WrittenBody, Problem>)| {
-        result.map_or_else(|problem| RowResult::Problem(problem.of(&row.id).of_dry_run()), RowResult::Done)
-    };
-    Ok(rows.iter().zip(results).map(result).collect())
-}
-
-fn depends_on_balances(problem: &Problem) -> bool {
-    matches!(problem.code.as_str(), codes::INSUFFICIENT_FUNDS | codes::BALANCE_OVERFLOW)
+    Ok(Replies { results: results.into_iter(), culprits: culprits.into_iter() })
 }
 
 impl RowResult {
@@ -350,6 +338,10 @@ impl RowResult {
             Self::Problem(problem) => problem.status,
         }
     }
+}
+
+fn not_sent() -> ApiError {
+    ApiError::new(FailKind::NotExecuted, "not_sent", "not sent because an earlier part of the batch failed")
 }
 
 /// The error for a transfer that the node's response omits.
