@@ -119,9 +119,10 @@ async fn block(
     let next = from.saturating_add(ROWS_MAX);
     let mut rows: Vec<_> = requests(&block).skip(from).take(ROWS_MAX).collect();
     client.resolve_holds(&mut rows).await?;
-    let next_block = match client.status().await?.height > height {
-        true => Some(client.block_prefix(height + 1).await?.header.hash()),
-        false => None,
+    let next_block = if client.status().await?.height > height {
+        Some(client.block_prefix(height + 1).await?.header.hash())
+    } else {
+        None
     };
     let body = html! {
         (stale_notice(freshness.is_stale()))

@@ -97,7 +97,13 @@ async fn receipt(
     }
     let to = Link::of_receipt(&body);
     let is_too_long = to.is_too_long();
-    let path = if file == "link" { to.complete() } else { Some(to.path).filter(|_| !is_too_long) };
+    let path = if file == "link" {
+        to.complete()
+    } else if is_too_long {
+        None
+    } else {
+        Some(to.path)
+    };
     let Some(path) = path else {
         let advice = html! { p {
             "This receipt is too long for a link. " a href={ (link("receipt")) "&witnessed=" (witnessed) } { "Download it" }

@@ -19,6 +19,7 @@ use crate::api::search::find;
 use crate::app::App;
 use crate::position::Position;
 use crate::problem::Problem;
+use crate::rights::Rights;
 use crate::ui::shared::amounts::grouped;
 use crate::ui::shared::error_page::ErrorPage;
 use crate::ui::shared::layout::{page_with_query, request, text, time, url};
@@ -55,78 +56,178 @@ async fn search(
             html! { p.says { "Enter an id, an account, words of a memo, an amount, or metadata as a value or key:value." } },
         ));
     }
-    let cursor = |text: &Option<String>| text.as_deref().map(str::parse::<Position>).transpose();
-    let tagged_after = cursor(&wanted.tagged)?;
-    let scanned_after = cursor(&wanted.scanned)?;
-    let is_first = tagged_after.is_none() && scanned_after.is_none();
-    let exact = by_id(&visitor, q).await?;
-    let named = if is_first { by_name(&app, &visitor, q).await? } else { None };
+    let cursors = Cursors::of(&wanted)?;
+    let matches = Matches::find(&app, &visitor, q, cursors).await?;
+    let head =
+        if matches.is_scan_unfinished() { Some(visitor.caller.client().caught_up_height().await?) } else { None };
+    let rows = SectionRows::read(&visitor, &matches).await?;
+    Ok(page(sections(&visitor, q, &matches, &rows, head)))
+}
 
-    let by_value = by_metadata(&visitor, q).await?;
-    let mut tagged = None;
-    if scanned_after.is_none() {
-        tagged = requests(&visitor, by_value.clone(), tagged_after).await?;
-    }
-    let mut scanned = None;
-    if tagged_after.is_none() {
-        let query = SearchQuery { text: q.to_owned(), ..SearchQuery::default() };
-        scanned = requests(&visitor, query, scanned_after).await?;
-    }
-    // Each request is in one section only, on whichever page.
-    let is_exact =
-        |row: &Moved| exact.as_ref().is_some_and(|(_, exact)| exact.entry.request.id == row.entry.request.id);
-    let sees = |account: &Account| visitor.caller.token.rights.sees(account);
-    let is_tagged = |row: &Moved| Matcher::new(&by_value).restricted(&sees, false).matches_row(row);
-    if let Some(page) = &mut tagged {
-        page.rows.retain(|row| !is_exact(row));
-    }
-    if let Some(page) = &mut scanned {
-        page.rows.retain(|row| !is_exact(row) && !is_tagged(row));
-    }
-    let is_too_old = tagged.is_none() && scanned.is_none();
-    let tagged = tagged.filter(|page| !is_first || !page.rows.is_empty() || page.end.next.is_some());
-    let has_others = !is_first || exact.is_some() || named.is_some() || tagged.is_some();
+/// Where a later page continues. It continues one section, and leaves out the other.
+#[derive(Clone, Copy)]
+struct Cursors {
+    tagged: Option<Position>,
+    scanned: Option<Position>,
+}
 
-    // Rows that belong to another section do not fill this one.
-    let is_unfinished =
-        scanned.as_ref().is_some_and(|page| page.end.next.is_some() && page.rows.len() < ROWS_MAX as usize);
-    let head = if is_unfinished { Some(visitor.caller.client().caught_up_height().await?) } else { None };
-    let exact_rows = rows(&visitor, exact.as_ref().map_or(&[], |(_, moved)| std::slice::from_ref(moved))).await?;
-    let mut tagged_rows = rows(&visitor, tagged.as_ref().map_or(&[], |page| &page.rows)).await?;
-    let mut scanned_rows = rows(&visitor, scanned.as_ref().map_or(&[], |page| &page.rows)).await?;
-    let by_text = SearchQuery { text: q.to_owned(), ..SearchQuery::default() };
-    for rows in [&mut tagged_rows, &mut scanned_rows] {
-        fold_captured_holds(&visitor, rows, &[&by_value, &by_text]).await?;
+impl Cursors {
+    fn of(params: &SearchParams) -> Result<Self, Problem> {
+        let parse = |text: &Option<String>| text.as_deref().map(str::parse::<Position>).transpose();
+        Ok(Self { tagged: parse(&params.tagged)?, scanned: parse(&params.scanned)? })
     }
-    Ok(page(html! {
-        @if is_first && let Some((id, _)) = &exact {
-            section.card {
-                h2 { "Id " (request(id.as_str())) }
-                @if exact_rows.iter().any(is_captured_hold) {
-                    p { "This hold has been captured. Its page has the amounts." }
-                } @else { (table(&visitor, &exact_rows)) }
+}
+
+/// What a search has found, by section.
+struct Matches {
+    is_first_page: bool,
+    /// The request whose id is the text.
+    exact: Option<(RequestId, Moved)>,
+    /// The accounts whose names contain the text.
+    named: Option<AccountPage>,
+    /// The requests that the index of metadata has for `metadata_query`.
+    tagged: Option<SearchPage>,
+    /// The requests that the scan has found for `text_query`.
+    scanned: Option<SearchPage>,
+    metadata_query: SearchQuery,
+    text_query: SearchQuery,
+}
+
+impl Matches {
+    async fn find(app: &App, visitor: &Visitor, q: &str, cursors: Cursors) -> Result<Self, Problem> {
+        let is_first_page = cursors.tagged.is_none() && cursors.scanned.is_none();
+        let exact = by_id(visitor, q).await?;
+        let named = if is_first_page { by_name(app, visitor, q).await? } else { None };
+        let metadata_query = by_metadata(visitor, q).await?;
+        let text_query = SearchQuery { text: q.to_owned(), ..SearchQuery::default() };
+        let mut matches = Self { is_first_page, exact, named, tagged: None, scanned: None, metadata_query, text_query };
+        if cursors.scanned.is_none() {
+            matches.tagged = requests(visitor, matches.metadata_query.clone(), cursors.tagged).await?;
+        }
+        if cursors.tagged.is_none() {
+            matches.scanned = requests(visitor, matches.text_query.clone(), cursors.scanned).await?;
+        }
+        matches.remove_repeats(&visitor.caller.token.rights);
+        Ok(matches)
+    }
+
+    /// Leaves each request in the first section that it belongs to, even if that section shows it on another page.
+    fn remove_repeats(&mut self, rights: &Rights) {
+        let exact_id = self.exact.as_ref().map(|(_, exact)| &exact.entry.request.id);
+        let is_exact = |row: &Moved| exact_id == Some(&row.entry.request.id);
+        let sees = |account: &Account| rights.sees(account);
+        let is_tagged = |row: &Moved| Matcher::new(&self.metadata_query).restricted(&sees, false).matches_row(row);
+        if let Some(page) = &mut self.tagged {
+            page.rows.retain(|row| !is_exact(row));
+        }
+        if let Some(page) = &mut self.scanned {
+            page.rows.retain(|row| !is_exact(row) && !is_tagged(row));
+        }
+    }
+
+    /// Whether the scan stopped before it had filled its section. Rows that belong to another section do not count.
+    fn is_scan_unfinished(&self) -> bool {
+        self.scanned.as_ref().is_some_and(|page| page.end.next.is_some() && page.rows.len() < ROWS_MAX as usize)
+    }
+}
+
+/// The table rows for the requests in [`Matches`].
+struct SectionRows {
+    exact: Vec<Row>,
+    tagged: Vec<Row>,
+    scanned: Vec<Row>,
+}
+
+impl SectionRows {
+    async fn read(visitor: &Visitor, matches: &Matches) -> Result<Self, Problem> {
+        let exact = rows(visitor, matches.exact.as_ref().map_or(&[], |(_, moved)| std::slice::from_ref(moved))).await?;
+        let mut tagged = rows(visitor, matches.tagged.as_ref().map_or(&[], |page| &page.rows)).await?;
+        let mut scanned = rows(visitor, matches.scanned.as_ref().map_or(&[], |page| &page.rows)).await?;
+        let queries = [&matches.metadata_query, &matches.text_query];
+        fold_captured_holds(visitor, &mut tagged, &queries).await?;
+        fold_captured_holds(visitor, &mut scanned, &queries).await?;
+        Ok(Self { exact, tagged, scanned })
+    }
+}
+
+/// `head` is the height of the chain, if the scan stopped early.
+fn sections(visitor: &Visitor, q: &str, matches: &Matches, rows: &SectionRows, head: Option<u64>) -> Markup {
+    let Matches { is_first_page, exact, named, tagged, scanned, .. } = matches;
+    let are_nodes_too_old = tagged.is_none() && scanned.is_none();
+    // The first page has no section for metadata if nothing matches.
+    let tagged = tagged.as_ref().filter(|page| !is_first_page || !page.rows.is_empty() || page.end.next.is_some());
+    let has_others = !is_first_page || exact.is_some() || named.is_some() || tagged.is_some();
+    html! {
+        @if *is_first_page && let Some((id, _)) = exact { (id_section(visitor, id, &rows.exact)) }
+        @if let Some(page) = named { (accounts_section(visitor, q, page)) }
+        @if let Some(page) = tagged { (metadata_section(visitor, q, &rows.tagged, &page.end)) }
+        @if let Some(page) = scanned { (scan_section(visitor, q, &rows.scanned, &page.end, head, has_others)) }
+        @if are_nodes_too_old {
+            p.says { "Until the nodes are upgraded, only exact ids and account names can be found." }
+        }
+    }
+}
+
+fn id_section(visitor: &Visitor, id: &RequestId, rows: &[Row]) -> Markup {
+    html! { section.card {
+        h2 { "Id " (request(id.as_str())) }
+        @if rows.iter().any(is_captured_hold) {
+            p { "This hold has been captured. Its page has the amounts." }
+        } @else { (table(visitor, rows)) }
+    } }
+}
+
+fn accounts_section(visitor: &Visitor, q: &str, page: &AccountPage) -> Markup {
+    html! { section.card {
+        h2 { "Accounts" }
+        (accounts::table(visitor, page))
+        @if page.more > 0 {
+            p { a href=(url("/accounts", &[("find", q)])) { (grouped(&page.more.to_string())) " more" } }
+        }
+    } }
+}
+
+fn metadata_section(visitor: &Visitor, q: &str, rows: &[Row], end: &SearchEnd) -> Markup {
+    html! { section.card {
+        h2 { "Metadata “" (text(q)) "”" }
+        @if !rows.is_empty() { (table(visitor, rows)) }
+        @if end.next.is_some() { p { a href=(further(q, "tagged", end)) { "Older" } } }
+        @else if rows.is_empty() { p { "No further matches." } }
+    } }
+}
+
+/// `head` is the height of the chain, if the scan stopped early.
+fn scan_section(
+    visitor: &Visitor,
+    q: &str,
+    rows: &[Row],
+    end: &SearchEnd,
+    head: Option<u64>,
+    has_others: bool,
+) -> Markup {
+    html! { section.card data-page-rows=(ROWS_MAX) {
+        h2 { @if has_others { "Other matches" } @else { "Matches" } }
+        @if !rows.is_empty() { (table(visitor, rows)) } @else {
+            p.nothing {
+                "No " @if has_others { "other " } "request matches “" (text(q)) "”"
+                @if end.next.is_some() { span.so-far { " so far" } } "."
             }
         }
-        @if let Some(named @ AccountPage { more, .. }) = &named {
-            section.card {
-                h2 { "Accounts" }
-                (accounts::table(&visitor, named))
-                @if *more > 0 {
-                    p { a href=(url("/accounts", &[("find", q)])) { (grouped(&more.to_string())) " more" } }
+        div.row.pager {
+            span.faint.grow.extent role="status" {
+                @if let Some(head) = head { (stopped_early(visitor, end, head)) } @else {
+                    "Searched back to "
+                    @if end.next.is_some() { (time(visitor, end.time_ms)) } @else { "the start of the ledger" } "."
                 }
             }
+            @if end.next.is_some() { a.button href=(further(q, "scanned", end)) { "Search further back" } }
         }
-        @if let Some(SearchPage { end, .. }) = &tagged {
-            section.card {
-                h2 { "Metadata “" (text(q)) "”" }
-                @if !tagged_rows.is_empty() { (table(&visitor, &tagged_rows)) }
-                @if end.next.is_some() { p { a href=(further(q, "tagged", end)) { "Older" } } }
-                @else if tagged_rows.is_empty() { p { "No further matches." } }
-            }
-        }
-        @if let Some(scanned) = &scanned { (scan(&visitor, q, &scanned_rows, &scanned.end, head, has_others)) }
-        @if is_too_old { p.says { "Until the nodes are upgraded, only exact ids and account names can be found." } }
-    }))
+    } }
+}
+
+fn further(q: &str, section: &str, end: &SearchEnd) -> String {
+    let after = end.next.map(|(height, index)| Position { height, index }.to_string()).unwrap_or_default();
+    url("/search", &[("q", q), (section, &after)])
 }
 
 async fn rows(visitor: &Visitor, requests: &[Moved]) -> Result<Vec<Row>, ApiError> {
@@ -157,32 +258,6 @@ async fn fold_captured_holds(visitor: &Visitor, rows: &mut Vec<Row>, queries: &[
     }
     *rows = kept;
     Ok(())
-}
-
-/// `head` is the height of the chain, if the scan stopped early.
-fn scan(visitor: &Visitor, q: &str, rows: &[Row], end: &SearchEnd, head: Option<u64>, has_others: bool) -> Markup {
-    html! { section.card data-page-rows=(ROWS_MAX) {
-        h2 { @if has_others { "Other matches" } @else { "Matches" } }
-        @if !rows.is_empty() { (table(visitor, rows)) } @else {
-            p.nothing {
-                "No " @if has_others { "other " } "request matches “" (text(q)) "”"
-                @if end.next.is_some() { span.so-far { " so far" } } "."
-            }
-        }
-        div.row.pager {
-            span.faint.grow.extent role="status" {
-                @if let Some(head) = head { (stopped_early(visitor, end, head)) } @else {
-                    "Searched back to " @if end.next.is_some() { (time(visitor, end.time_ms)) } @else { "the start of the ledger" } "."
-                }
-            }
-            @if end.next.is_some() { a.button href=(further(q, "scanned", end)) { "Search further back" } }
-        }
-    } }
-}
-
-fn further(q: &str, section: &str, end: &SearchEnd) -> String {
-    let after = end.next.map(|(height, index)| Position { height, index }.to_string()).unwrap_or_default();
-    url("/search", &[("q", q), (section, &after)])
 }
 
 /// The index of ids is case-sensitive, so the usual spellings are tried. The scan finds any other.

@@ -6,7 +6,7 @@ use raftbank_client::bodies::EntryBody;
 use raftbank_client::ledger::{Account, Entry, LineKind, Operation, Outcome, Step, Verb};
 
 use super::amounts::money;
-use super::layout::{account, badge, count, forced, note, request, text, time};
+use super::layout::{account, accounts_under, badge, count, forced, note, request, text, time};
 use super::payment_summary::decline_reason;
 use super::session::Visitor;
 use crate::api::lookup::visible_lines;
@@ -76,7 +76,7 @@ pub fn subject(visitor: &Visitor, entry: &Entry) -> Markup {
     html! { @match operation {
         Operation::ClosePeriod { through } => { "through " (through) },
         Operation::ReopenPeriod { from } => { "from " (from) },
-        Operation::Attest(attestation) => (crate::ui::pages::month_end::totals::subject(&attestation.prefix)),
+        Operation::Attest(attestation) => (accounts_under(&attestation.prefix)),
         Operation::Transaction(all) => (count(all.steps.len() as u64, "step")),
         _ => {
             @let body = EntryBody::from(entry).operation;

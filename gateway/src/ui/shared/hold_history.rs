@@ -30,7 +30,10 @@ impl<'a> HoldHistory<'a> {
     pub fn of(payment: &'a PaymentDetails, id: &'a RequestId, hold: &'a Pending) -> Self {
         let is_cut = payment.followed_holds.get(id).copied();
         let mut history = Self { id, hold, payment, rows: Vec::new(), is_cut: is_cut == Some(true) };
-        let all = payment.related.iter().chain([&payment.request]).filter(|_| is_cut.is_some());
+        if is_cut.is_none() {
+            return history;
+        }
+        let all = payment.related.iter().chain([&payment.request]);
         let is_ending = |row: &Moved| Some(&row.entry.request.id) == hold.ended_by.as_ref();
         history.rows = all.filter(|row| is_ending(row) || history.captured_by(row) > 0).collect();
         history.rows.sort_by_key(|row| (row.height, row.index));
@@ -69,13 +72,13 @@ impl<'a> HoldHistory<'a> {
                 @if *posted > 0 { (captured) ". " }
                 @if *status == PendingStatus::Expired { "The hold expired. " }
                 @let others = if *posted > 0 { "The other " } else { "" };
-                @match again.filter(|_| rest > 0) {
+                @if rest > 0 { @match again {
                     Some((next, held)) if held == rest => { (others) (show(rest)) " was held again as " (request(next.as_str())) "." },
                     Some((next, held)) => {
                         (others) (show(rest)) " was replaced by a hold of " (show(held)) ", " (request(next.as_str())) "."
                     },
-                    None => { @if rest > 0 { (others) (show(rest)) " was released to the payer." } },
-                }
+                    None => { (others) (show(rest)) " was released to the payer." },
+                } }
             }
         }
     }

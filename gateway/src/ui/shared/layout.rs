@@ -1,7 +1,7 @@
 //! The layout of pages behind the login, and markup that they share.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Day, Metadata};
+use raftbank_client::ledger::{Account, Day, Metadata, Prefix};
 use raftbank_client::text::visible;
 use raftbank_client::when;
 
@@ -75,6 +75,11 @@ pub fn hidden(fields: &[(&str, &str)]) -> Markup {
 /// Text that a user wrote. It can neither hide characters nor change the direction of the text around it.
 pub fn text(text: &str) -> Markup {
     html! { bdi { (visible(text)) } }
+}
+
+/// The accounts under a prefix, in words.
+pub fn accounts_under(prefix: &Prefix) -> Markup {
+    html! { @if prefix.as_str().is_empty() { "all accounts" } @else { span.name { (prefix) "*" } } }
 }
 
 /// An account: a link, if the visitor may open it.

@@ -51,10 +51,15 @@ impl Review {
             Err(problem) => return Err(problem),
         };
         let today = visitor.calendar.today();
-        warnings.extend(write.request.date.filter(|date| *date != today).map(|date| match date < today {
-            true => format!("this is back-dated: it changes statements from {date} on"),
-            false => format!("the money moves now, but statements show it on {date}"),
-        }));
+        match write.request.date {
+            Some(date) if date < today => {
+                warnings.push(format!("this is back-dated: it changes statements from {date} on"));
+            }
+            Some(date) if date > today => {
+                warnings.push(format!("the money moves now, but statements show it on {date}"));
+            }
+            _ => {}
+        }
         Ok(Self { entry, holds: Vec::new(), warnings, balances })
     }
 

@@ -1,8 +1,8 @@
 //! The list of accounts.
 
-pub mod account;
-pub mod open;
-pub mod statement;
+mod account;
+mod open;
+mod statement;
 
 use std::sync::Arc;
 
@@ -36,7 +36,11 @@ struct AccountsParams {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/accounts", get(list))
+    Router::new()
+        .route("/accounts", get(list))
+        .merge(account::router())
+        .merge(open::router())
+        .merge(statement::router())
 }
 
 async fn list(

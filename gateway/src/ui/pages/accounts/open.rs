@@ -87,7 +87,8 @@ async fn open(Submitted(visitor, form): Submitted<OpenForm>) -> Result<Redirect,
 
 async fn draw(visitor: &Visitor, form: &OpenForm, notice: &Markup) -> Result<Markup, ErrorPage> {
     let rights = &visitor.caller.token.rights;
-    let assets: Vec<_> = visitor.caller.client().assets(&[]).await?.0.iter().collect();
+    let (assets, _) = visitor.caller.client().assets(&[]).await?;
+    let assets: Vec<_> = assets.iter().collect();
     let body = html! {
         (notice)
         @if rights.may_open() {

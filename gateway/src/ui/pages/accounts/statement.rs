@@ -112,60 +112,96 @@ pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Mar
     } else {
         html! {}
     };
-    let total = header.turnover.lines;
-    let start = header.left_out;
-    let end = header.left_out + postings.len() as u64;
     let rows = rows(visitor, header.asset, range, &postings).await?;
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
     let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end(&visitor.calendar)));
-    let from = range.first.map(|first| first.to_string()).unwrap_or_default();
-    let to = range.last.to_string();
-    let link = |path, until: &str| url(path, &[("name", &params.name), ("from", &from), ("to", &to), ("until", until)]);
-    let in_month = |month: Month| url("/account", &[("name", &params.name), ("month", &month.to_string())]);
+    let navigation = Navigation::new(&params.name, range);
+    Ok(html! {
+        (future)
+        section.card #statement {
+            (navigation.heading(today))
+            (navigation.range_form())
+            (figures(&header))
+            @if let Some(chart) = chart { (chart) }
+            @if header.turnover.lines == 0 { p.faint { "No activity in this range." } } @else {
+                (rows)
+                (navigation.pager(&header, postings.len() as u64))
+            }
+        }
+    })
+}
+
+fn figures(header: &StatementHeader) -> Markup {
     let figures = [
         ("Opening balance", header.opening),
         ("Money in", header.turnover.money_in),
         ("Money out", header.turnover.money_out),
         ("Closing balance", header.closing),
     ];
-    Ok(html! {
-        (future)
-        section.card #statement {
-            div.row {
-                h2 { "Statement" }
-                @if let Some(month) = range.month() {
-                    @if let Some(before) = month.before() { a href=(in_month(before)) { "← " (before) } }
-                    @if month < Month::of(today) { a href=(in_month(month.next())) { (month.next()) " →" } }
-                } @else {
-                    a href=(in_month(Month::of(today))) { "This month" }
-                }
-                a href=(link("/statement.csv", "")) { "Download CSV" }
+    html! { dl.figures {
+        @for (label, units) in figures { div { dt { (label) } dd { (balance(header.asset, units)) } } }
+    } }
+}
+
+/// The links and the form that lead from a statement to its other pages, and to other ranges.
+struct Navigation<'a> {
+    account: &'a str,
+    range: Range,
+    /// The first day as a URL parameter. It is empty if the range has none.
+    from: String,
+    /// The last day as a URL parameter.
+    to: String,
+}
+
+impl<'a> Navigation<'a> {
+    fn new(account: &'a str, range: Range) -> Self {
+        let from = range.first.map(|first| first.to_string()).unwrap_or_default();
+        Self { account, range, from, to: range.last.to_string() }
+    }
+
+    fn link(&self, path: &str, until: &str) -> String {
+        url(path, &[("name", self.account), ("from", &self.from), ("to", &self.to), ("until", until)])
+    }
+
+    fn heading(&self, today: Day) -> Markup {
+        let in_month = |month: Month| url("/account", &[("name", self.account), ("month", &month.to_string())]);
+        html! { div.row {
+            h2 { "Statement" }
+            @if let Some(month) = self.range.month() {
+                @if let Some(before) = month.before() { a href=(in_month(before)) { "← " (before) } }
+                @if month < Month::of(today) { a href=(in_month(month.next())) { (month.next()) " →" } }
+            } @else {
+                a href=(in_month(Month::of(today))) { "This month" }
             }
-            form.inline action="/account" {
-                (hidden(&[("name", &params.name)]))
-                label { "From" input type="date" name="from" value=(from); }
-                label { "To" input type="date" name="to" value=(to); }
-                button { "Show" }
+            a href=(self.link("/statement.csv", "")) { "Download CSV" }
+        } }
+    }
+
+    fn range_form(&self) -> Markup {
+        html! { form.inline action="/account" {
+            (hidden(&[("name", self.account)]))
+            label { "From" input type="date" name="from" value=(self.from); }
+            label { "To" input type="date" name="to" value=(self.to); }
+            button { "Show" }
+        } }
+    }
+
+    /// `shown` is the number of postings on this page.
+    fn pager(&self, header: &StatementHeader, shown: u64) -> Markup {
+        // `start` and `end` count from the oldest posting, as links do. The text counts from the newest.
+        let total = header.turnover.lines;
+        let start = header.left_out;
+        let end = start + shown;
+        let page_until = |until: u64| self.link("/account", &until.to_string()) + "#statement";
+        html! { div.row {
+            span.faint.grow {
+                (grouped(&(total - end + 1).to_string())) "–" (grouped(&(total - start).to_string()))
+                " of " (count(total, "line"))
             }
-            dl.figures {
-                @for (label, units) in figures { div { dt { (label) } dd { (balance(header.asset, units)) } } }
-            }
-            @if let Some(chart) = chart { (chart) }
-            @if total == 0 { p.faint { "No activity in this range." } } @else {
-                (rows)
-                div.row {
-                    span.faint.grow {
-                        (grouped(&(total - end + 1).to_string())) "–" (grouped(&(total - start).to_string()))
-                        " of " (count(total, "line"))
-                    }
-                    @if end < total {
-                        a href={ (link("/account", &(end + ROWS_MAX).to_string())) "#statement" } { "Newer" }
-                    }
-                    @if start > 0 { a href={ (link("/account", &start.to_string())) "#statement" } { "Older" } }
-                }
-            }
-        }
-    })
+            @if end < total { a href=(page_until(end + ROWS_MAX)) { "Newer" } }
+            @if start > 0 { a href=(page_until(start)) { "Older" } }
+        } }
+    }
 }
 
 /// What is in no statement up to `today`: payments with a later value date.
@@ -226,27 +262,35 @@ async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting
                 }
                 (note(posting.id.as_str(), &posting.memo))
             }
-            td.number.change {
-                @if posting.change != 0 {
-                    span.good[posting.change > 0] { (change(asset, posting.change)) }
-                } @else if let Some(amount) = posting.amount.filter(|_| posting.outcome != Outcome::Committed) {
-                    s.faint { (number(amount.asset, amount.into())) }
-                } @else if let Some(placed) = posting.holds {
-                    @let held = hold.filter(|hold| hold.is_open()).map(|hold| hold.amount);
-                    span.faint { (number(asset, placed.into())) @if held == Some(placed) { " held" } @else { " held at first" } }
-                    @if let Some(hold) = hold.filter(|hold| hold.posted > 0) {
-                        span.faint { (number(asset, hold.posted.into())) " captured" }
-                    }
-                    @if let Some(held) = held.filter(|held| *held != placed) {
-                        span.faint { (number(asset, held.into())) " held now" }
-                    }
-                } @else if let Some(held) = posting.amount.filter(|_| posting.kind == Some(LineKind::Adjust)) {
-                    span.faint { "to " (number(asset, held.into())) }
-                }
-            }
+            td.number.change { (amount_cell(asset, posting, hold)) }
             td.number.running { @if posting.change != 0 { (number(asset, posting.balance)) } }
         } } }
     } } })
+}
+
+/// The change of the balance, or else the amount that was declined or held. `hold` is the one that the posting placed,
+/// as it is now.
+fn amount_cell(asset: Asset, posting: &Posting, hold: Option<&Pending>) -> Markup {
+    html! {
+        @if posting.change != 0 {
+            span.good[posting.change > 0] { (change(asset, posting.change)) }
+        } @else if posting.outcome != Outcome::Committed && let Some(amount) = posting.amount {
+            s.faint { (number(amount.asset, amount.into())) }
+        } @else if let Some(placed) = posting.holds {
+            @let held = hold.filter(|hold| hold.is_open()).map(|hold| hold.amount);
+            span.faint {
+                (number(asset, placed.into())) @if held == Some(placed) { " held" } @else { " held at first" }
+            }
+            @if let Some(hold) = hold.filter(|hold| hold.posted > 0) {
+                span.faint { (number(asset, hold.posted.into())) " captured" }
+            }
+            @if let Some(held) = held.filter(|held| *held != placed) {
+                span.faint { (number(asset, held.into())) " held now" }
+            }
+        } @else if posting.kind == Some(LineKind::Adjust) && let Some(held) = posting.amount {
+            span.faint { "to " (number(asset, held.into())) }
+        }
+    }
 }
 
 /// The step and the account that failed in each declined transaction among these postings.

@@ -35,7 +35,9 @@ impl History {
                 let seen_ms = self.has_polled.then_some(now_ms);
                 let new = || Election { leader: leader.clone(), seen_ms, voters: BTreeSet::new() };
                 let election = self.elections.entry(status.term).or_insert_with(new);
-                election.voters.extend((vote.as_ref() == Some(leader)).then(|| status.node.clone()));
+                if vote.as_ref() == Some(leader) {
+                    election.voters.insert(status.node.clone());
+                }
             }
             self.observe_log(&status.node, log.as_deref().unwrap_or_default());
         }

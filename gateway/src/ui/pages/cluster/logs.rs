@@ -1,5 +1,5 @@
-//! The nodes' logs side by side, and the recent elections. Both show how busy the ledger is, so they are only for tokens
-//! that see all accounts.
+//! The nodes' logs side by side, and the recent elections. Both show how busy the ledger is, so the caller must
+//! show them only to tokens that see all accounts.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ const COLOURS: u64 = 6;
 
 /// A row for each log index, newest first, and a column for each node that has responded.
 pub fn table(snapshot: &Snapshot) -> Markup {
-    let log_of = |name: &str| snapshot.node(name).and_then(|(_, node)| node.log.as_deref());
+    let log_of = |name: &str| snapshot.node(name).and_then(|(_index, node)| node.log.as_deref());
     let names = snapshot.members.iter().map(|member| member.id.as_str());
     let logs: Vec<_> = names.clone().filter_map(|name| Some((name, log_of(name)?))).collect();
     let missing: Vec<_> = names.filter(|name| log_of(name).is_none()).collect();
@@ -62,7 +62,7 @@ fn cell(snapshot: &Snapshot, node: &str, log: &[LogRecord], index: u64) -> Marku
     }
 }
 
-/// Only a committed block has a page: the one at an uncommitted block's height may be another.
+/// Names a record's block. It links only a committed one, because another block may yet be committed at that height.
 fn content(record: &LogRecord) -> Markup {
     let Some((height, hash)) = record.block else { return html! { span { "no-op" } } };
     let name = format!("block {height}");

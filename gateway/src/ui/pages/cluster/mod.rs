@@ -1,11 +1,11 @@
 //! The Cluster page: leader, members, logs, cut links, throughput and read latency.
 
-pub mod chart;
-pub mod consensus_history;
-pub mod fault_controls;
-pub mod logs;
+mod chart;
+mod consensus_history;
+mod fault_controls;
+mod logs;
 pub mod status_poller;
-pub mod topology;
+mod topology;
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::ui::shared::session::Visitor;
 const FINDINGS_MAX: usize = 3;
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/", get(overview)).route("/live", get(live))
+    Router::new().route("/", get(overview)).route("/live", get(live)).merge(fault_controls::router())
 }
 
 async fn overview(
@@ -102,7 +102,7 @@ fn findings(app: &App, snapshot: &Snapshot) -> Markup {
             p.says.bad {
                 (finding.message)
                 // A remedy is about units and machines, which a development cluster lacks.
-                @if let Some(remedy) = finding.remedy.as_ref().filter(|_| !app.config.page.switchboard) { br; span.faint { (remedy) } }
+                @if !app.config.page.switchboard && let Some(remedy) = &finding.remedy { br; span.faint { (remedy) } }
             }
         } }
     }

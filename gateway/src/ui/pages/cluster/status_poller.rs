@@ -143,7 +143,9 @@ async fn poll(app: &App) -> Snapshot {
         verdict.clarify(&status.node, &mut status.findings);
         for relay in &status.relays {
             let connected = relays.entry(relay.address.clone()).or_default();
-            connected.extend(relay.connected.then(|| status.node.clone()));
+            if relay.connected {
+                connected.push(status.node.clone());
+            }
         }
     }
     Snapshot {

@@ -179,8 +179,12 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
     };
     let [amount, held] = [amount, pending.amount].map(plain);
     let mut fields = vec![("id", key.as_str()), ("hold", id.as_str()), ("how", "post"), ("amount", amount.as_str())];
-    fields.extend((rest > 0).then_some(("held", held.as_str())));
-    fields.extend(keep.then_some(("keep", "true")));
+    if rest > 0 {
+        fields.push(("held", held.as_str()));
+    }
+    if keep {
+        fields.push(("keep", "true"));
+    }
     let confirmation = Confirmation { action: "/end", fields: &fields, label, back: ("Cancel", back) };
     let body = html! { (review.draw(&visitor, &details, &confirmation)) (choice) };
     Ok(page(&visitor, section, title, &body).into_response())
@@ -219,7 +223,7 @@ async fn end(Submitted(visitor, form): Submitted<EndForm>) -> Result<Redirect, E
             if FormId::resolve(&visitor, key.as_str()).await.is_done {
                 return Ok(own_page);
             }
-            let part = form.amount.filter(|_| amount != Some(seen)).unwrap_or_default();
+            let part = if amount == Some(seen) { String::new() } else { form.amount.unwrap_or_default() };
             let keep = if form.keep { "true" } else { "" };
             let query = [("hold", id.as_str()), ("seen", &plain(seen)), ("amount", &part), ("keep", keep)];
             return Ok(Redirect::to(&url("/holds/review", &query)));

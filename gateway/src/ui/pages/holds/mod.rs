@@ -46,7 +46,7 @@ struct Listing {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/holds", get(list)).route("/approvals", get(approvals))
+    Router::new().route("/holds", get(list)).route("/approvals", get(approvals)).merge(actions::router())
 }
 
 async fn list(

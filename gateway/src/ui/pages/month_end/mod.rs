@@ -1,9 +1,9 @@
 //! The month-end page, and its exports for accounting programs.
 
-pub mod period;
+mod period;
 pub mod totals;
-pub mod trial_balance;
-pub mod turnover;
+mod trial_balance;
+mod turnover;
 
 use std::sync::Arc;
 
@@ -40,7 +40,13 @@ struct Export {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/month-end", get(show)).route("/export", get(export))
+    Router::new()
+        .route("/month-end", get(show))
+        .route("/export", get(export))
+        .merge(trial_balance::router())
+        .merge(turnover::router())
+        .merge(period::router())
+        .merge(totals::router())
 }
 
 async fn show(

@@ -8,7 +8,7 @@ use axum::response::Redirect;
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use raftbank_client::api::When;
-use raftbank_client::ledger::{Attestation, Day, Prefix, Totals};
+use raftbank_client::ledger::{Attestation, Day, Totals};
 use raftbank_client::{prefix, request_id};
 use serde::Deserialize;
 
@@ -20,7 +20,7 @@ use crate::ui::pages::proofs::buttons;
 use crate::ui::shared::amounts::{grouped, number};
 use crate::ui::shared::error_page::ErrorPage;
 use crate::ui::shared::form_id::fresh_id;
-use crate::ui::shared::layout::{guard, hidden, page, url};
+use crate::ui::shared::layout::{accounts_under, guard, hidden, page, url};
 use crate::ui::shared::month::date_field;
 use crate::ui::shared::session::{Submitted, Visitor};
 
@@ -55,7 +55,7 @@ pub fn section(visitor: &Visitor, day: Day) -> Markup {
 /// The totals that an attestation recorded.
 pub fn attested(Attestation { prefix, as_of, totals }: &Attestation) -> Markup {
     html! { section.card #attested {
-        h2 { "Attested totals of " (subject(prefix)) }
+        h2 { "Attested totals of " (accounts_under(prefix)) }
         (table(totals))
         p.faint { "As of block " (as_of) ". A balance proof at that height shows what was counted for an account." }
         form.inline action="/proof" {
@@ -64,11 +64,6 @@ pub fn attested(Attestation { prefix, as_of, totals }: &Attestation) -> Markup {
             (buttons("proof"))
         }
     } }
-}
-
-/// The accounts under a prefix, in words.
-pub fn subject(prefix: &Prefix) -> Markup {
-    html! { @if prefix.as_str().is_empty() { "all accounts" } @else { span.name { (prefix) "*" } } }
 }
 
 fn table(totals: &Totals) -> Markup {
@@ -91,7 +86,7 @@ async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup
     let body = html! {
         section.card {
             h2 {
-                "Totals of " (subject(&prefix))
+                "Totals of " (accounts_under(&prefix))
                 @if let Some(day) = sums.date { " at the end of " time { (day) } } @else { " now" }
             }
             (table(&sums.totals))

@@ -1,8 +1,8 @@
 //! The page of one request: its current state, its movements, related requests, and the available actions.
 
-pub mod movements;
-pub mod receipts;
-pub mod timeline;
+mod movements;
+mod receipts;
+mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::PaymentDetails;
-use raftbank_client::ledger::{EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
+use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
 use raftbank_client::text::visible;
 use raftbank_frontend::payment::{Progress, Summary, amount_caveats, retain_lines_of};
 use serde::Deserialize;
@@ -27,7 +27,7 @@ use crate::api::lookup;
 use crate::api::lookup::visible_lines;
 use crate::app::App;
 use crate::rights::{Denied, Hold};
-use crate::ui::shared::activity::{self, kind};
+use crate::ui::shared::activity;
 use crate::ui::shared::amounts::money;
 use crate::ui::shared::error_page::ErrorPage;
 use crate::ui::shared::hold_history::HoldHistory;
@@ -62,101 +62,166 @@ async fn payment(
     }
     let freshness = app.try_catch_up().await;
     let payment = lookup::payment(&visitor.caller, id, Some(&freshness)).await?;
-    let is_stale = freshness.is_stale();
-    let moved = &payment.request;
-    let entry = &moved.entry;
-    let own = &moved.entry.request;
-    let mut lines = visible_lines(&visitor.caller, moved);
-    let hidden_lines = moved.lines().len() - lines.len();
-    // The id of a hold that a transaction has placed: the page is about that hold alone.
-    let is_step = own.id.as_str() != id;
-    retain_lines_of(id, &own.id, &mut lines);
-    if is_step && lines.is_empty() {
-        return Err(Denied::Id(format!("hold {id} involves only accounts that your token has no access to")).into());
+    let page = PaymentPage::new(&visitor, &payment, id, freshness.is_stale())?;
+    Ok(page_with_own_heading(&visitor, "/payments", &page.title(), &page.body(&app)).into_response())
+}
+
+/// A request, reduced to what its page shows to this visitor.
+struct PaymentPage<'a> {
+    visitor: &'a Visitor,
+    payment: &'a PaymentDetails,
+    /// The id that the visitor asked for.
+    id: &'a str,
+    /// Whether `id` is that of a hold that a transaction has placed. The page is then about that hold alone.
+    is_step: bool,
+    is_stale: bool,
+    /// The visible lines that the page is about.
+    lines: Vec<EntryLine<'a>>,
+    /// How many lines of the request the visitor may not see.
+    hidden_lines: usize,
+    /// The holds of `lines`, as they are now.
+    holds: Vec<(RequestId, Pending)>,
+    summary: Summary,
+}
+
+impl<'a> PaymentPage<'a> {
+    fn new(visitor: &'a Visitor, payment: &'a PaymentDetails, id: &'a str, is_stale: bool) -> Result<Self, Denied> {
+        let moved = &payment.request;
+        let request_id = &moved.entry.request.id;
+        let mut lines = visible_lines(&visitor.caller, moved);
+        let hidden_lines = moved.lines().len() - lines.len();
+        let is_step = request_id.as_str() != id;
+        retain_lines_of(id, request_id, &mut lines);
+        if is_step && lines.is_empty() {
+            return Err(Denied::Id(format!("hold {id} involves only accounts that your token has no access to")));
+        }
+        let holds = holds_of(payment, &lines);
+        let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
+        let summary = Summary::of(&moved.entry, &lines, &progress, visitor.calendar.today());
+        Ok(Self { visitor, payment, id, is_step, is_stale, lines, hidden_lines, holds, summary })
     }
-    let holds = holds_of(&payment, &lines);
-    let histories: Vec<_> =
-        holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(&payment, id, hold)).collect();
-    let rights = &visitor.caller.token.rights;
-    let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
-    let summary = Summary::of(entry, &lines, &progress, visitor.calendar.today());
-    let detail = detail(&summary, entry, &lines, rights);
-    let Summary { amounts, state, memo, .. } = summary;
-    let is_committed = entry.outcome == Outcome::Committed;
-    let mut parts = refund::own_parts(entry, &payment.refundable).to_vec();
-    parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
-    let mut actions = html! {};
-    if is_committed
-        && !is_stale
-        && let [(id, hold)] = &holds[..]
-    {
-        let mut requests = payment.related.iter().chain([moved]);
-        let placing = requests.find(|row| row.entry.ids().any(|own| own == id));
-        let author = placing.map(|row| (row.entry.request.by.as_ref(), row.time_ms));
-        let hold = Hold { is_own: visitor.caller.is_creator(hold, author), pending: hold.clone() };
-        actions = holds::actions::buttons(&visitor, id, &hold, false);
+
+    fn entry(&self) -> &Entry {
+        &self.payment.request.entry
     }
-    let own_history = histories.iter().find(|history| history.id.as_str() == id && history.captures().next().is_some());
-    let captures = own_history.map(|history| history.captures_table(&visitor, history.captures().count() > 1));
-    let kind = if is_step { "Hold" } else { kind(&own.operation) };
-    let movements = Movements { visitor: &visitor, moved, lines: &lines, parts: &parts, holds: &holds, is_step };
-    let body = html! {
-        (stale_notice(is_stale))
-        section.card.state.(tone(state)) {
+
+    fn is_committed(&self) -> bool {
+        self.entry().outcome == Outcome::Committed
+    }
+
+    fn kind(&self) -> &'static str {
+        if self.is_step { "Hold" } else { activity::kind(&self.entry().request.operation) }
+    }
+
+    fn title(&self) -> String {
+        let Summary { amounts, memo, .. } = &self.summary;
+        let parts = [listed(amounts), visible(memo).into_owned(), format!("{} {}", self.kind(), self.id)];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" · ")
+    }
+
+    fn body(&self, app: &App) -> Markup {
+        let Self { visitor, payment, holds, .. } = self;
+        let histories: Vec<_> =
+            holds.iter().take(EXPLAINED_MAX).map(|(id, hold)| HoldHistory::of(payment, id, hold)).collect();
+        html! {
+            (stale_notice(self.is_stale))
+            (self.state_section(&histories))
+            (self.captures_section(&histories))
+            (self.movements_section())
+            @if let Some(attestation) = self.entry().request.attestation() { (totals::attested(attestation)) }
+            div.two {
+                (timeline(visitor, payment, holds, &histories))
+                (self.details_section())
+            }
+            (receipts::section(app, visitor, payment))
+        }
+    }
+
+    fn state_section(&self, histories: &[HoldHistory<'_>]) -> Markup {
+        let Self { visitor, payment, id, lines, summary, .. } = self;
+        let Summary { amounts, state, memo, .. } = summary;
+        let entry = self.entry();
+        let rights = &visitor.caller.token.rights;
+        let detail = detail(summary, entry, lines, rights);
+        html! { section.card.state.(tone(*state)) {
             h1.lead {
-                @for amount in &amounts { span.big.amount { (money(*amount)) } " " }
-                @if amounts.is_empty() { (kind) " " }
-                @if !memo.is_empty() { span.memo { (text(&memo)) } }
+                @for amount in amounts { span.big.amount { (money(*amount)) } " " }
+                @if amounts.is_empty() { (self.kind()) " " }
+                @if !memo.is_empty() { span.memo { (text(memo)) } }
             }
             div.headline {
-                @if !amounts.is_empty() { p.kind { (kind) } }
-                p.badge.(tone(state)) #state { (state.name()) }
-                @if is_forced(entry, &lines, rights) { (forced()) }
-                @if !is_stale { (refund::button(&visitor, id, &payment)) }
+                @if !amounts.is_empty() { p.kind { (self.kind()) } }
+                p.badge.(tone(*state)) #state { (state.name()) }
+                @if is_forced(entry, lines, rights) { (forced()) }
+                @if !self.is_stale { (refund::button(visitor, id, payment)) }
             }
             @if !detail.is_empty() { p.sentence { (detail) } }
-            @for sentence in amount_caveats(entry, &lines) { p.sentence { (sentence) } }
-            @if is_committed { (explanation(&own.operation, &lines, id, &histories)) }
-            (actions)
-        }
-        @if let Some(captures) = captures { section.card #captures { h2 { "Captures" } (captures) } }
-        @if let Some(table) = movements.table() {
-            section.card {
-                h2 { "Movements" }
-                (table)
-                @if hidden_lines > 0 && !is_step && !rights.is_confined() {
-                    p.faint { "Not shown: " (count(hidden_lines as u64, "movement")) " between other accounts." }
-                }
+            @for sentence in amount_caveats(entry, lines) { p.sentence { (sentence) } }
+            @if self.is_committed() { (explanation(&entry.request.operation, lines, id, histories)) }
+            @if self.is_committed() && !self.is_stale { (self.hold_buttons()) }
+        } }
+    }
+
+    /// The actions on the request's hold, if it has exactly one.
+    fn hold_buttons(&self) -> Markup {
+        let [(id, hold)] = &self.holds[..] else { return html! {} };
+        let mut requests = self.payment.related.iter().chain([&self.payment.request]);
+        let placing = requests.find(|row| row.entry.ids().any(|own| own == id));
+        let author = placing.map(|row| (row.entry.request.by.as_ref(), row.time_ms));
+        let hold = Hold { is_own: self.visitor.caller.is_creator(hold, author), pending: hold.clone() };
+        holds::actions::buttons(self.visitor, id, &hold, false)
+    }
+
+    /// Only the page of a hold that has been captured has this section.
+    fn captures_section(&self, histories: &[HoldHistory<'_>]) -> Markup {
+        let own =
+            histories.iter().find(|history| history.id.as_str() == self.id && history.captures().next().is_some());
+        let Some(history) = own else { return html! {} };
+        let has_several = history.captures().count() > 1;
+        html! { section.card #captures { h2 { "Captures" } (history.captures_table(self.visitor, has_several)) } }
+    }
+
+    fn movements_section(&self) -> Markup {
+        let Self { visitor, payment, lines, holds, .. } = self;
+        let mut parts = refund::own_parts(self.entry(), &payment.refundable).to_vec();
+        parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
+        let movements =
+            Movements { visitor, moved: &payment.request, lines, parts: &parts, holds, is_step: self.is_step };
+        let Some(table) = movements.table() else { return html! {} };
+        html! { section.card {
+            h2 { "Movements" }
+            (table)
+            @if self.hidden_lines > 0 && !self.is_step && !visitor.caller.token.rights.is_confined() {
+                p.faint { "Not shown: " (count(self.hidden_lines as u64, "movement")) " between other accounts." }
             }
-        }
-        @if let Some(attestation) = own.attestation() { (totals::attested(attestation)) }
-        div.two {
-            (timeline(&visitor, &payment, &holds, &histories))
-            section.card {
-                h2 { "Details" }
-                dl {
-                    dt { "Id" } dd { code { (id) } }
-                    @if is_step { dt { "Placed by" } dd { (request(own.id.as_str())) } }
-                    @if lines.is_empty() { dt { "Subject" } dd { (activity::subject(&visitor, entry)) } }
-                    @if let Some(by) = &own.by { dt { "Author" } dd { (by) } }
-                    dt { "Time" } dd { (time(&visitor, moved.time_ms)) }
-                    @if own.date.is_some() || is_committed && own.operation.moves_money() {
-                        dt { @if is_committed { "Value date" } @else { "Requested value date" } } dd { (payment.found.date()) }
-                    }
-                    dt { "Block" }
-                    dd { @if rights.sees_all() {
-                        a href={ "/block?height=" (moved.height) } { (moved.height) }
-                    } @else { (moved.height) } }
+        } }
+    }
+
+    fn details_section(&self) -> Markup {
+        let Self { visitor, payment, id, lines, .. } = self;
+        let moved = &payment.request;
+        let own = &moved.entry.request;
+        html! { section.card {
+            h2 { "Details" }
+            dl {
+                dt { "Id" } dd { code { (id) } }
+                @if self.is_step { dt { "Placed by" } dd { (request(own.id.as_str())) } }
+                @if lines.is_empty() { dt { "Subject" } dd { (activity::subject(visitor, &moved.entry)) } }
+                @if let Some(by) = &own.by { dt { "Author" } dd { (by) } }
+                dt { "Time" } dd { (time(visitor, moved.time_ms)) }
+                @if own.date.is_some() || (self.is_committed() && own.operation.moves_money()) {
+                    dt { @if self.is_committed() { "Value date" } @else { "Requested value date" } }
+                    dd { (payment.found.date()) }
                 }
-                @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
-                (inherited_metadata(&visitor, &own.metadata, &lines))
+                dt { "Block" }
+                dd { @if visitor.caller.token.rights.sees_all() {
+                    a href={ "/block?height=" (moved.height) } { (moved.height) }
+                } @else { (moved.height) } }
             }
-        }
-        (receipts::section(&app, &visitor, &payment))
-    };
-    let title = [listed(&amounts), visible(&memo).into_owned(), format!("{kind} {id}")];
-    let title = title.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" · ");
-    Ok(page_with_own_heading(&visitor, "/payments", &title, &body).into_response())
+            @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
+            (inherited_metadata(visitor, &own.metadata, lines))
+        } }
+    }
 }
 
 /// What the state leaves unsaid about a committed request. `id` is that of the page.

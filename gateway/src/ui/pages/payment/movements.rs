@@ -101,13 +101,14 @@ impl Movements<'_> {
         let placed = self.holds.iter().find(|(id, _)| line.kind == LineKind::Hold && line.hold == Some(id));
         let kind = html! {
             (self.number(line.step))
-            (step.filter(|_| line.kind == LineKind::Draw).map_or(line.kind.label(), step_kind))
+            @if line.kind == LineKind::Draw && let Some(step) = step { (step_kind(step)) } @else { (line.kind.label()) }
             @if let Some(id) = line.related() {
                 @if line.kind == LineKind::Hold { " " } @else { " of " }
                 (request(id.as_str()))
                 @if let Some(step) = line.refunded_step { ", step " (step) }
             }
-            @if let Some(state) = placed.filter(|_| !is_only).map(|(_, hold)| State::of_hold(hold)) {
+            @if !is_only && let Some((_, hold)) = placed {
+                @let state = State::of_hold(hold);
                 " " (badge(tone(state), state.name()))
             }
             @if line.is_forced { " " (forced()) }

@@ -43,7 +43,7 @@ pub async fn download(visitor: Visitor, Query(params): Query<FilterParams>) -> R
     let client = visitor.caller.client();
     let download = Download::admit(visitor.caller)?;
     let head = client.caught_up_height().await?;
-    let assets = client.assets(&[]).await?.0;
+    let (assets, _) = client.assets(&[]).await?;
     let filter =
         Filter::new(&params, &assets, &download.caller().token.rights, head).map_err(|wrong| *wrong.problem)?;
     let name = match (filter.from, filter.to) {

@@ -17,7 +17,7 @@ use crate::ui::shared::month::{date_field, day_at, ordinal};
 /// As in the search box.
 const TEXT_CHARS_MAX: usize = 256;
 
-/// Each value of `type` with its label.
+/// Each value of `type` with its label. The empty value is the default.
 const TYPES: [(&str, &str, Type); 12] = [
     ("", "All payments", Type::Payments),
     ("transfer", "Transfer", Type::Of(&[LineKind::Transfer])),
@@ -54,7 +54,7 @@ pub struct FilterParams {
 /// Which requests are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
-    /// Each payment once.
+    /// Each payment once: a hold that has ended in captures is left out, because they have rows of their own.
     Payments,
     /// Those whose main step is of one of these kinds.
     Of(&'static [LineKind]),
@@ -79,6 +79,7 @@ pub struct Filter {
     pub asset: Option<Asset>,
     pub kind: Type,
     pub state: Option<State>,
+    /// The cursor: the height of a block, and an index in it.
     pub before: Option<(u64, u32)>,
 }
 
@@ -102,12 +103,17 @@ impl Filter {
             |field, label, text| date_field(text).map_err(|why| invalid(field, format!("{label}: {}", why.detail)));
         let from = day("from", "From date", &params.from)?;
         let to = day("to", "To date", &params.to)?;
-        if let Some((from, to)) = from.zip(to).filter(|(from, to)| from > to) {
+        if let (Some(from), Some(to)) = (from, to)
+            && from > to
+        {
             return Err(invalid("to", format!("the dates start on {from}, after their end on {to}")));
         }
         let min = amount("min", "Min. amount", &params.min)?;
         let max = amount("max", "Max. amount", &params.max)?;
-        if let Some((min, max)) = min.zip(max).filter(|(min, max)| !min.is_between(None, Some(*max))) {
+        // This tests `min > max` by value, whatever the number of decimals.
+        if let (Some(min), Some(max)) = (min, max)
+            && !min.is_between(None, Some(max))
+        {
             return Err(invalid("max", format!("the minimum amount {min} is above the maximum {max}")));
         }
         let scope = given(&params.account).map(|text| Scope::try_from(text.to_owned())).transpose();
@@ -118,8 +124,8 @@ impl Filter {
             return Err(Invalid { field: "account", problem: Box::new(Denied::Account(account).into()) });
         }
         let asset = choice("currency", &params.currency, assets.iter().map(|asset| (asset.to_string(), asset)))?;
-        let kind =
-            choice("type", &params.r#type, TYPES[1..].iter().map(|(code, _, kind)| ((*code).to_owned(), *kind)))?;
+        let named_types = TYPES.iter().filter(|(code, ..)| !code.is_empty());
+        let kind = choice("type", &params.r#type, named_types.map(|(code, _, kind)| ((*code).to_owned(), *kind)))?;
         let state = choice("state", &params.state, State::ALL.into_iter().map(|state| (state.code(), state)))?;
         let before = given(&params.before).map(|text| cursor(text, head)).transpose();
         let before = before.map_err(|problem| Invalid { field: "before", problem: Box::new(problem) })?;
@@ -145,7 +151,8 @@ impl Filter {
         [from, to].map(|day| day.map(|day| When::Day(day.number())))
     }
 
-    /// Tests the criteria that concern a row as it is shown: all but text, account and author.
+    /// Tests the criteria that concern a row as it is shown. [`Scan`](super::scan::Scan) tests the others: text,
+    /// account and author.
     pub fn admits(&self, row: &Row) -> bool {
         if self.from.is_some_and(|from| row.date < from) || self.to.is_some_and(|to| row.date > to) {
             return false;
@@ -181,9 +188,10 @@ impl FilterParams {
 
     /// The form, filled in as it was sent. `wrong` is the field that `#filter-error` is about.
     pub fn form(&self, assets: &Assets, wrong: Option<&str>) -> Markup {
-        let marks = |name| (wrong == Some(name)).then_some(("true", "filter-error")).unzip();
+        let aria_attributes =
+            |name| if wrong == Some(name) { (Some("true"), Some("filter-error")) } else { (None, None) };
         let input = |name, label: &str, kind: &str, value: &str| {
-            let (invalid, described) = marks(name);
+            let (invalid, described) = aria_attributes(name);
             let is_amount = ["min", "max"].contains(&name);
             html! { label.(format!("by-{name}")) {
                 (label)
@@ -193,7 +201,7 @@ impl FilterParams {
             } }
         };
         let select = |name, label: &str, value: &str, options: Vec<(String, String)>| {
-            let (invalid, described) = marks(name);
+            let (invalid, described) = aria_attributes(name);
             html! { label.(format!("by-{name}")) {
                 (label)
                 select name=(name) aria-invalid=[invalid] aria-describedby=[described] {
@@ -277,6 +285,7 @@ fn quoted(text: &str) -> String {
 fn amount(field: &'static str, label: &str, text: &str) -> Result<Option<Decimal>, Invalid> {
     let advice = "write a number without sign or currency, such as 12.50 or 1,500";
     let wrong = || invalid(field, format!("{label}: {} is not an amount; {advice}", quoted(text)));
+    // The first reading is the likeliest: `1,500` is taken for fifteen hundred.
     given(text).map(|text| Decimal::readings(text).next().ok_or_else(wrong)).transpose()
 }
 

@@ -40,7 +40,7 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
     let client = visitor.caller.client();
     let _permit = caller.long_read().await?;
     let head = client.caught_up_height().await?;
-    let assets = client.assets(&[]).await?.0;
+    let (assets, _) = client.assets(&[]).await?;
     let respond = |status: StatusCode, body: Markup| {
         (
             status,
@@ -59,9 +59,13 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
     let is_first = params.before.is_empty();
     let older = end.next.map(|(height, index)| params.url("/payments", &Position { height, index }.to_string()));
     // A declined payment can name an account that does not exist, so that is no error.
-    let unknown = match filter.account.as_ref().and_then(Scope::account).filter(|_| rows.is_empty()) {
-        Some(account) => client.assets(&[&account]).await?.1[0].is_none().then_some(account),
-        None => None,
+    let unknown = match filter.account.as_ref().and_then(Scope::account) {
+        Some(account) if rows.is_empty() => {
+            let (_, account_assets) = client.assets(&[&account]).await?;
+            let exists = account_assets[0].is_some();
+            if exists { None } else { Some(account) }
+        }
+        _ => None,
     };
     let body = html! {
         (params.form(&assets, None))

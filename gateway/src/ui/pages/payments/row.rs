@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Step};
+use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Request, Step};
 use raftbank_client::{ApiError, Calendar, Moved, NodeClient, principal_lines};
 use raftbank_frontend::payment::{Summary, listed_day};
 
@@ -65,37 +65,21 @@ impl Row {
 
     fn new(moved: &Moved, lines: &[EntryLine<'_>], summary: Summary, rights: &Rights, calendar: &Calendar) -> Self {
         let request = &moved.entry.request;
-        let steps = request.transaction().map_or(&[][..], |all| &all.steps);
         let main = summary.main.map(|at| &lines[at]);
-        let lineless: Vec<_> =
+        let refund_parties: Vec<_> =
             moved.entry.refused_refund_parties().filter(|(_, account)| rights.sees(account)).collect();
-        // A sweep of nothing has no line, and neither has a declined step whose amount or hold is unknown.
-        let is_visible = |(number, kind): &(usize, LineKind)| match steps.get(*number) {
-            Some(Step::Draw { from, to, .. }) => from.iter().chain([to]).any(|account| rights.sees(account)),
-            _ => *kind != LineKind::Open && (rights.sees_all() || lineless.iter().any(|(step, _)| step == number)),
+        let main_step = match main {
+            Some(line) => Some((line.step, line.kind)),
+            None => first_visible_step(request, &refund_parties, rights),
         };
-        let first = || request.operation.steps().map(|step| step.kind).enumerate().find(is_visible);
-        let (number, kind) = main.map(|line| (line.step, line.kind)).or_else(first).unzip();
-        let step = number.and_then(|number| steps.get(number));
-        let label = match (step, kind) {
-            (Some(Step::Draw { amount: None, .. }), _) => "Sweep",
-            (_, Some(kind)) => kind.label(),
-            // Its other steps may be another token's.
-            (_, None) if !steps.is_empty() && !rights.sees_all() => "Transaction",
-            (_, None) => activity::kind(&request.operation),
-        };
-        let (payers, mut payees) = main.map(|main| parties(main, &principal_lines(lines))).unwrap_or_default();
-        if let Some(main) = main.filter(|main| main.kind == LineKind::Refund) {
-            // The payer of a declined refund stands in for the sources that the token may not see.
-            payees.retain(|payee| *payee != *main.from);
-            for (_, source) in lineless.iter().filter(|(step, _)| *step == main.step) {
-                if !payees.contains(source) && !payers.contains(source) {
-                    payees.push(Account::clone(source));
-                }
-            }
-        }
+        let (number, kind) = main_step.unzip();
+        let step = number.and_then(|number| steps_of(request).get(number));
+        let (payers, payees) = main.map(|main| parties(main, lines, &refund_parties)).unwrap_or_default();
         let memo = if summary.memo.is_empty() { step.map_or("", Step::memo) } else { &summary.memo };
-        let metadata = main.map_or_else(|| request.metadata.iter().collect(), |line| line.metadata(&request.metadata));
+        let metadata = match main {
+            Some(line) => line.metadata(&request.metadata),
+            None => request.metadata.iter().collect(),
+        };
         Self {
             date: listed_day(&moved.entry, moved.time_ms, calendar.day_of(moved.time_ms)),
             detail: detail(&summary, &moved.entry, lines, rights),
@@ -106,22 +90,72 @@ impl Row {
             moved: moved.clone(),
             summary,
             kind,
-            label,
+            label: label(request, step, kind, rights),
             payers,
             payees,
         }
     }
 }
 
-fn parties(main: &EntryLine<'_>, lines: &[EntryLine<'_>]) -> (Vec<Account>, Vec<Account>) {
-    let [payers, payees] = [0, 1].map(|side| {
-        let mut accounts = vec![main.accounts()[side].clone()];
-        for account in lines.iter().map(|line| line.accounts()[side]) {
-            if !main.accounts().contains(&account) && !accounts.contains(account) {
-                accounts.push(account.clone());
+/// The steps of a transaction. Other requests have none.
+fn steps_of(request: &Request) -> &[Step] {
+    request.transaction().map_or(&[], |transaction| &transaction.steps)
+}
+
+/// The number and kind of the step that stands for a request without a main line. A sweep of nothing has no line, and
+/// neither has a declined step whose amount or hold is unknown.
+///
+/// `refund_parties` are the visible accounts of declined refunds, each with the number of its step.
+fn first_visible_step(
+    request: &Request,
+    refund_parties: &[(usize, &Account)],
+    rights: &Rights,
+) -> Option<(usize, LineKind)> {
+    let is_visible = |(number, kind): &(usize, LineKind)| match steps_of(request).get(*number) {
+        Some(Step::Draw { from, to, .. }) => from.iter().chain([to]).any(|account| rights.sees(account)),
+        _ => *kind != LineKind::Open && (rights.sees_all() || refund_parties.iter().any(|(step, _)| step == number)),
+    };
+    request.operation.steps().map(|step| step.kind).enumerate().find(is_visible)
+}
+
+/// The type of a request whose main step is `step`, of this `kind`.
+fn label(request: &Request, step: Option<&Step>, kind: Option<LineKind>, rights: &Rights) -> &'static str {
+    match (step, kind) {
+        (Some(Step::Draw { amount: None, .. }), _) => "Sweep",
+        (_, Some(kind)) => kind.label(),
+        // Its other steps may be another token's.
+        (_, None) if !steps_of(request).is_empty() && !rights.sees_all() => "Transaction",
+        (_, None) => activity::kind(&request.operation),
+    }
+}
+
+/// [`Row::payers`] and [`Row::payees`].
+fn parties(
+    main: &EntryLine<'_>,
+    lines: &[EntryLine<'_>],
+    refund_parties: &[(usize, &Account)],
+) -> (Vec<Account>, Vec<Account>) {
+    let [payer, payee] = main.accounts();
+    let mut payers = vec![payer.clone()];
+    let mut payees = vec![payee.clone()];
+    let add = |accounts: &mut Vec<Account>, account: &Account| {
+        if account != payer && account != payee && !accounts.contains(account) {
+            accounts.push(account.clone());
+        }
+    };
+    for line in principal_lines(lines) {
+        let [from, to] = line.accounts();
+        add(&mut payers, from);
+        add(&mut payees, to);
+    }
+    if main.kind == LineKind::Refund {
+        // The payer of a declined refund stands in for the sources that the token may not see.
+        payees.retain(|payee| *payee != *main.from);
+        for (_, source) in refund_parties.iter().filter(|(step, _)| *step == main.step) {
+            if !payees.contains(source) && !payers.contains(source) {
+                payees.push(Account::clone(source));
             }
         }
-        accounts
-    });
+    }
     (payers, payees)
 }

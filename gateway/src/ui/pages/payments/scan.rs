@@ -51,7 +51,7 @@ impl Scan {
             from = Some(When::Day(filter.to.unwrap_or(first).min(first).number()));
         }
         let account = filter.account.as_ref().and_then(Scope::account).map(String::from);
-        let prefix = filter.account.clone().filter(|_| account.is_none()).map(String::from);
+        let prefix = if account.is_none() { filter.account.clone().map(String::from) } else { None };
         let account = account.or(rights.only_account().map(str::to_owned));
         let query = SearchQuery { account, from, to, before: filter.before, ..SearchQuery::default() };
         let search = if rights.sees_all() {
@@ -95,7 +95,10 @@ impl Scan {
             let (more, reached) = self.step(CANDIDATES.get(step).unwrap_or(&SEARCH_ROWS_MAX) - jitter).await?;
             rows.extend(more);
             end = SearchEnd { examined: end.examined + reached.examined, ..reached };
-            let Some(next) = end.next.filter(|_| rows.len() <= PAGE_ROWS) else { break };
+            let Some(next) = end.next else { break };
+            if rows.len() > PAGE_ROWS {
+                break;
+            }
             if is_restricted && step > 0 && began.elapsed() >= RESTRICTED_TIME {
                 let next = rounded(next, self.filter.before.unwrap_or((u64::MAX, 0)).min((head + 1, 0)));
                 rows.retain(|row: &Row| (row.moved.height, row.moved.index) >= next);
@@ -174,7 +177,7 @@ fn candidates(filter: &Filter) -> LineFilter {
         (_, Type::All) => &[],
     };
     // The node would test the amount of the whole request.
-    let [min, max] = [filter.min, filter.max].map(|bound| bound.filter(|_| filter.account.is_none()));
+    let (min, max) = if filter.account.is_none() { (filter.min, filter.max) } else { (None, None) };
     LineFilter {
         kinds: kinds.iter().map(|kind| *kind as u8).collect(),
         asset: filter.asset.map(|asset| asset.to_string()),

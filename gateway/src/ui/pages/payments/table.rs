@@ -91,10 +91,9 @@ fn about(visitor: &Visitor, row: &Row) -> Markup {
             accounts.push(account.clone());
         }
     }
-    let related = transaction.steps.iter().find_map(|step| step.summary().related).filter(|_| rights.sees_all());
-    match related.filter(|_| accounts.is_empty()) {
-        Some(id) => html! { "of " a href={ "/request?id=" (id) } { (id) } },
-        None => parties(visitor, &accounts),
+    match transaction.steps.iter().find_map(|step| step.summary().related) {
+        Some(id) if rights.sees_all() && accounts.is_empty() => html! { "of " a href={ "/request?id=" (id) } { (id) } },
+        _ => parties(visitor, &accounts),
     }
 }
 

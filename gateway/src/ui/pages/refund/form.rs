@@ -148,7 +148,7 @@ impl RefundForm {
             (false, false) => Err(Problem::usage("bad_amount", "to refund everything, clear the individual amounts")),
             (false, true) => {
                 // The only movement of a transaction can be next to a hold, which would make a bare amount ambiguous.
-                let only = remainder.steps.first().filter(|_| remainder.is_numbered && !remainder.has_several);
+                let only = if remainder.is_numbered && !remainder.has_several { remainder.steps.first() } else { None };
                 Ok(read(&self.amount).map(|amount| (only.map(|step| step.number), amount)).into_iter().collect())
             }
         }

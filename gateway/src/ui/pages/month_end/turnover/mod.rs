@@ -86,9 +86,10 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
     let client = visitor.caller.client();
     let _turn = visitor.caller.long_read().await?;
     let after = Some(params.page.as_str()).filter(|cursor| !cursor.is_empty());
-    let page = match params.is_by_prefix() {
-        true => prefixes::page(&client, &report, after, ROWS_MAX).await,
-        false => client.turnover(&report, after, ROWS_MAX, |_, _| {}).await.map(|page| (page.rows, page.next)),
+    let page = if params.is_by_prefix() {
+        prefixes::page(&client, &report, after, ROWS_MAX).await
+    } else {
+        client.turnover(&report, after, ROWS_MAX, |_, _| {}).await.map(|page| (page.rows, page.next))
     };
     let (rows, next) = match page {
         Err(error) if error.code == UNSUPPORTED => {
@@ -96,52 +97,97 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
         }
         page => page?,
     };
-    let is_all = report.prefix.as_str().is_empty();
     // Over all accounts, money in equals money out, and is no figure of the business.
-    let chart = if is_all {
-        html! {}
-    } else {
-        chart(visitor, &report, first, last).await?
-    };
-    let accounts = count(count_accounts(&client, &report, 0).await?, "account");
-    let [from, at] = [first, last].map(|day| day.to_string());
-    let only = params.only().unwrap_or_default();
-    let under = if only.is_empty() { report.prefix.as_str() } else { "" };
-    let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
-    let link = |path: &str, under: &str, cursor: &str| {
+    let is_all = report.prefix.as_str().is_empty();
+    let chart = if is_all { None } else { Some(chart(visitor, &report, first, last).await?) };
+    let accounts = count_accounts(&client, &report, 0).await?;
+    let selection = Selection::new(params, &report, first, last);
+    let account = |name: &Account| account_between(visitor, name, Some(first), last);
+    Ok(html! { section.card #turnover {
+        (selection.heading())
+        (selection.form())
+        (selection.description(accounts))
+        @if let Some(chart) = chart { (chart) }
+        @if rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
+        @else { (table(account, report.group, &rows, |under| selection.page_link(under, ""))) }
+        div.row {
+            @if after.is_some() { a href=(selection.page_link(selection.under, "")) { "First rows" } }
+            @if let Some(next) = &next { a href=(selection.page_link(selection.under, next)) { "Next rows" } }
+        }
+    } })
+}
+
+/// [`TurnoverParams`] with the defaults filled in, as the form and the links repeat them.
+struct Selection<'a> {
+    first: Day,
+    last: Day,
+    /// The only account, or else empty.
+    only: &'a str,
+    /// The start of the accounts' names. It is empty if `only` is not.
+    under: &'a str,
+    group: &'a str,
+}
+
+impl<'a> Selection<'a> {
+    fn new(params: &'a TurnoverParams, report: &'a TurnoverReport, first: Day, last: Day) -> Self {
+        let only = params.only().unwrap_or_default();
+        let under = if only.is_empty() { report.prefix.as_str() } else { "" };
+        let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
+        Self { first, last, only, under, group }
+    }
+
+    fn link(&self, path: &str, under: &str, cursor: &str) -> String {
+        let Self { first, last, only, group, .. } = *self;
+        let from = first.to_string();
+        let at = last.to_string();
         url(
             path,
             &[("from", &from), ("at", &at), ("under", under), ("account", only), ("group", group), ("page", cursor)],
         )
-    };
-    let account = |name: &Account| account_between(visitor, name, Some(first), last);
-    let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
-    Ok(html! { section.card #turnover {
-        div.row {
-            h2 { "Turnover from " time { (first) } " through " time { (last) } }
-            a href=(link("/turnover.csv", under, "")) { "Download CSV" }
-        }
-        form.inline action="/month-end#turnover" {
+    }
+
+    /// The link to a page of rows under a prefix.
+    fn page_link(&self, under: &str, cursor: &str) -> String {
+        self.link("/month-end", under, cursor) + "#turnover"
+    }
+
+    fn heading(&self) -> Markup {
+        html! { div.row {
+            h2 { "Turnover from " time { (self.first) } " through " time { (self.last) } }
+            a href=(self.link("/turnover.csv", self.under, "")) { "Download CSV" }
+        } }
+    }
+
+    fn form(&self) -> Markup {
+        let Self { first, last, only, under, group } = *self;
+        let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
+        html! { form.inline action="/month-end#turnover" {
             label { "From" input type="date" name="from" value=(first); }
             label { "Through" input type="date" name="at" value=(last); }
             label { "Names that start with" input name="under" value=(under) maxlength="64" autocapitalize="off"; }
             label { "Or exactly this account" input name="account" value=(only) maxlength="64" autocapitalize="off"; }
-            label { "One row for each" select name="group" { @for name in groups { option selected[name == group] { (name) } } } }
+            label {
+                "One row for each"
+                select name="group" { @for name in groups { option selected[name == group] { (name) } } }
+            }
             button { "Show" }
-        }
-        p.name {
-            @if !only.is_empty() { "Account " strong { (only) } "." }
-            @else if is_all { "The whole ledger (" (accounts) "). Each payment counts as money out of one account and as money into another." }
-            @else { strong { (under) "*" } " (" (accounts) ")." }
-        }
-        (chart)
-        @if rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
-        @else { (table(account, report.group, &rows, |under| link("/month-end", under, "") + "#turnover")) }
-        div.row {
-            @if after.is_some() { a href={ (link("/month-end", under, "")) "#turnover" } { "First rows" } }
-            @if let Some(next) = &next { a href={ (link("/month-end", under, next)) "#turnover" } { "Next rows" } }
-        }
-    } })
+        } }
+    }
+
+    /// Says which accounts are selected. `accounts` is their number.
+    fn description(&self, accounts: u64) -> Markup {
+        let accounts = count(accounts, "account");
+        html! { p.name {
+            @if !self.only.is_empty() {
+                "Account " strong { (self.only) } "."
+            } @else if self.under.is_empty() {
+                "The whole ledger (" (accounts) "). "
+                "Each payment counts as money out of one account and as money into another."
+            } @else {
+                strong { (self.under) "*" } " (" (accounts) ")."
+            }
+        } }
+    }
 }
 
 async fn chart(visitor: &Visitor, report: &TurnoverReport, first: Day, last: Day) -> Result<Markup, Problem> {
@@ -176,7 +222,7 @@ fn table(
         tbody { @for row in rows { tr {
             th scope="row" {
                 @if let Some(prefix) = row.key.strip_suffix('*') { a.name href=(link(prefix)) { (row.key) } }
-                @else if let Some(name) = Account::parse(&row.key).ok().filter(|_| is_account) { (account(&name)) }
+                @else if is_account && let Ok(name) = Account::parse(&row.key) { (account(&name)) }
                 @else { time { (row.key) } }
                 " " span.faint { (row.asset.code()) }
             }
