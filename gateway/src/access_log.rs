@@ -110,7 +110,7 @@ impl Drop for Line {
             return;
         }
         // Each transfer of a batch has its own key.
-        let form_key = self.notes.key.get().filter(|_| !self.route.starts_with("/v1/"));
+        let form_key = if self.route.starts_with("/v1/") { None } else { self.notes.key.get() };
         let key = self.key.take().or_else(|| form_key.map(|key| harmless(key.as_str())));
         let is_known_method = [Method::GET, Method::HEAD, Method::POST].contains(&self.method);
         tracing::info!(

@@ -109,9 +109,10 @@ impl Identity {
         let Some(invalid) = self.validities.iter().find(|each| !(each.start..=each.end).contains(&now)) else {
             return Ok(());
         };
-        let why = match now < invalid.start {
-            true => format!("is not valid before {}; check this machine's clock", utc(invalid.start)),
-            false => format!("expired at {}; renew it", utc(invalid.end)),
+        let why = if now < invalid.start {
+            format!("is not valid before {}; check this machine's clock", utc(invalid.start))
+        } else {
+            format!("expired at {}; renew it", utc(invalid.end))
         };
         Err(Failure::Usage(format!("{} {why}", invalid.name)))
     }

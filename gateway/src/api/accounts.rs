@@ -148,7 +148,7 @@ async fn list(
         None => app.accounts(query, rights).await?,
         Some(at) => accounts_at(&caller, &query, prefix.as_ref().map_or("", Account::as_str), at).await?,
     };
-    let next = rows.last().filter(|_| more > 0).map(|(name, _)| name.to_string());
+    let next = if more > 0 { rows.last().map(|(name, _)| name.to_string()) } else { None };
     let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
     let balances = TrialBalance { height, rows, sums };
     let mut page = AccountsBody::from(&balances);
@@ -199,7 +199,9 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     let Some(at) = past_moment(&caller, at.as_deref()).await? else {
         let mut body = BalanceBody::from(&client.account_details(&account, false).await.map_err(lookup)?);
         // An account's metadata comes from control requests.
-        body.metadata.take_if(|_| caller.token.rights.is_confined());
+        if caller.token.rights.is_confined() {
+            body.metadata = None;
+        }
         return Ok(json(&body, None));
     };
     let _turn = caller.short_read().await?;

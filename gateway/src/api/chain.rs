@@ -203,7 +203,8 @@ async fn assets(
     _: NoQuery,
 ) -> Result<Json<MaybeStale<AssetsBody>>, Problem> {
     let freshness = app.try_catch_up().await;
-    let body = AssetsBody::from(&caller.client().assets(&[]).await?.0);
+    let (assets, _) = caller.client().assets(&[]).await?;
+    let body = AssetsBody::from(&assets);
     Ok(Json(MaybeStale { body, stale: freshness.is_stale() }))
 }
 

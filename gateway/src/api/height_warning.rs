@@ -14,8 +14,9 @@ const REPORTS: [&str; 4] = ["/v1/accounts", "/v1/export", "/v1/search", "/v1/tot
 
 /// The warning that a request's URL deserves.
 pub fn of(uri: &Uri) -> Option<String> {
-    let query = uri.query().filter(|_| REPORTS.iter().any(|route| uri.path().starts_with(route)))?;
-    if uri.path().split('/').nth(4) == Some("proof") {
+    let query = uri.query()?;
+    let is_report = REPORTS.iter().any(|route| uri.path().starts_with(route));
+    if !is_report || uri.path().split('/').nth(4) == Some("proof") {
         return None;
     }
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));

@@ -196,8 +196,9 @@ pub async fn open_holds(
         page.rows.retain(|(_, pending)| rights.sees(&pending.from) || rights.sees(&pending.to));
         if !page.rows.is_empty() || page.next.is_none() {
             // The cursor names the last visible hold, because the node's cursor could name a foreign one.
-            let last = page.rows.last().filter(|_| page.next.is_some());
-            page.next = last.map(|(id, pending)| (pending.expires_ms, id.to_string()));
+            if page.next.is_some() {
+                page.next = page.rows.last().map(|(id, pending)| (pending.expires_ms, id.to_string()));
+            }
             return Ok(page);
         }
         after = page.next;

@@ -260,7 +260,8 @@ pub async fn past_moment(caller: &Caller, at: Option<&str>) -> Result<Option<Whe
 /// # Errors
 /// `bad_range`, or no node responds.
 pub async fn span(caller: &Caller, from: Option<&str>, to: Option<&str>) -> Result<Span, Problem> {
-    Ok(span_and_calendar(caller, from, to).await?.0)
+    let (span, _) = span_and_calendar(caller, from, to).await?;
+    Ok(span)
 }
 
 /// Asks for the ledger's calendar only if the span is one of days.

@@ -85,8 +85,11 @@ impl<'a> Write<'a> {
         if form == Form::Single && matches!(steps, [NewStep::Reverse { .. } | NewStep::Open { .. }]) {
             caller.may_use(id)?;
         }
-        for (number, step) in steps.iter().enumerate().filter(|_| steps.len() <= STEPS_MAX) {
-            caller.may_name(step, &steps[..number], facts).map_err(|problem| denial(problem.in_step(number)))?;
+        // Too many steps are not worth checking, because the draft refuses them.
+        if steps.len() <= STEPS_MAX {
+            for (number, step) in steps.iter().enumerate() {
+                caller.may_name(step, &steps[..number], facts).map_err(|problem| denial(problem.in_step(number)))?;
+            }
         }
         let mut built = draft(id, steps, form).build(facts).map_err(invalid)?;
         caller.may_take(id, &built.prepared, facts).map_err(denial)?;
@@ -102,7 +105,7 @@ impl<'a> Write<'a> {
         };
         caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied))?;
         // The single verb of a refund states its amount.
-        let limit = limit.filter(|_| !matches!(operation, Operation::Reverse { .. }));
+        let limit = if matches!(operation, Operation::Reverse { .. }) { None } else { limit };
         let mut request = raftbank_client::request(id.clone(), date, operation)?;
         match limit {
             Some(limit) if facts.level >= WALLET_LEVEL => {
@@ -194,7 +197,8 @@ impl<'a> Write<'a> {
             single => matches!(single, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. }),
         };
         let account = culprit.account.filter(|account| !is_by_id || self.caller.token.rights.sees(account));
-        Culprit { account, step: culprit.step.filter(|_| self.form == Form::Transaction), ..culprit }
+        let step = if self.form == Form::Transaction { culprit.step } else { None };
+        Culprit { account, step, ..culprit }
     }
 }
 

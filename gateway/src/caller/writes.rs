@@ -170,10 +170,14 @@ impl Caller {
         query.holds.push(id.to_string());
         query.entries.push(id.to_string());
         let facts = self.client().facts(query, Freshness::Current).await?;
-        let hold = self.visible_hold(id, &facts).map_err(|problem| match problem.status == StatusCode::FORBIDDEN {
-            true => Denied::Id(format!("request {id} does not exist, or your token has no access to it")).into(),
-            false => problem,
-        })?;
+        let hold = match self.visible_hold(id, &facts) {
+            Err(problem) if problem.status == StatusCode::FORBIDDEN => {
+                return Err(
+                    Denied::Id(format!("request {id} does not exist, or your token has no access to it")).into()
+                );
+            }
+            hold => hold?,
+        };
         let metadata = facts.entries.get(id).map(|placing| placing.entry.request.metadata.clone());
         Ok((hold.clone(), metadata.unwrap_or_default()))
     }
@@ -228,9 +232,10 @@ impl Caller {
 
     /// As in [`Hold::is_own`].
     fn has_placed(&self, id: &RequestId, hold: &Pending, facts: &Facts) -> bool {
-        match self.token.rights.has(Role::Spend) {
-            true => facts.entries.get(id).is_some_and(|placing| self.is_author(placing)),
-            false => hold.not_by.as_ref() == Some(&self.token.name),
+        if self.token.rights.has(Role::Spend) {
+            facts.entries.get(id).is_some_and(|placing| self.is_author(placing))
+        } else {
+            hold.not_by.as_ref() == Some(&self.token.name)
         }
     }
 

@@ -176,7 +176,8 @@ impl Events {
                 let later = &self.all[index as usize + 1..][..count];
                 let _ = write!(part, ",\"last\":{}", !later.iter().any(|step| step.is_for(rights, only)));
             }
-            if let Some(metadata) = event.metadata.as_ref().filter(|_| !(event.opens && rights.is_confined())) {
+            let hides_metadata = event.opens && rights.is_confined();
+            if !hides_metadata && let Some(metadata) = &event.metadata {
                 let _ = write!(part, ",\"metadata\":{metadata}");
             }
             if let Some(metadata) = &event.hold_metadata {
@@ -250,11 +251,11 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calend
         let request = &entry.request;
         let events = body::of_entry(header, entry, holds);
         let has_steps = events.iter().any(|event| event.body.step.is_some());
-        let metadata = has_steps.then(|| pairs(&request.metadata)).flatten();
+        let metadata = if has_steps { pairs(&request.metadata) } else { None };
         let metadata: Option<Arc<str>> = metadata.map(|pairs| json!(pairs).to_string().into());
         let prefix = request.attestation().map(|attestation| Box::new(attestation.prefix.clone()));
         let has_moved = entry.outcome == Outcome::Committed && request.operation.moves_money();
-        let day = local_day.filter(|_| !has_moved);
+        let day = if has_moved { None } else { local_day };
         for event in events {
             push(event, metadata.clone(), prefix.clone(), day);
         }

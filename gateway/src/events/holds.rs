@@ -28,7 +28,14 @@ pub(super) async fn of_block(
     let mut ids = BTreeSet::new();
     for entry in committed() {
         ids.extend(entry.request.operation.ended_hold_of_single_verb());
-        entry.for_each_line(|_| None, |line| ids.extend(line.hold.filter(|_| line.kind != LineKind::Hold)));
+        entry.for_each_line(
+            |_| None,
+            |line| {
+                if line.kind != LineKind::Hold {
+                    ids.extend(line.hold);
+                }
+            },
+        );
     }
     let mut holds = Holds::default();
     for part in Vec::from_iter(ids).chunks(HELD_ROWS_MAX) {

@@ -82,7 +82,7 @@ impl Limits {
 
     /// Acquires a permit for a request of this token.
     pub fn begin(&self, token: &Author) -> Option<Permit<Author>> {
-        self.count(token, 0, 1).then(|| self.in_flight.take(token.clone())).flatten()
+        if self.count(token, 0, 1) { self.in_flight.take(token.clone()) } else { None }
     }
 
     /// The rate limit per token, which no batch may exceed.

@@ -61,10 +61,15 @@ impl Rights {
     /// Counts steps that have passed [`Rights::check_steps`].
     pub fn budget(&self, prepared: &Prepared, refunded: &Refunded) -> Budget {
         let transaction = &prepared.transaction;
-        let holds = prepared.holds.clone();
-        let (counted, sums) = Default::default();
-        let refunded = refunded.clone();
-        let mut tally = Tally { rights: self, transaction, refunded, holds, counted, sums, excess: None };
+        let mut tally = Tally {
+            rights: self,
+            transaction,
+            refunded: refunded.clone(),
+            holds: prepared.holds.clone(),
+            counted: BTreeSet::new(),
+            sums: BTreeMap::new(),
+            excess: None,
+        };
         let mut excess = None;
         let parts = transaction.refunded_parts();
         for (number, step) in transaction.steps.iter().enumerate() {
@@ -191,7 +196,10 @@ impl<'a> Tally<'a> {
     /// `above` describes the excess if the `added` units are all that was counted so far.
     fn check(&mut self, asset: Asset, added: u64, above: fn(Money) -> Denied) {
         let total = self.sums[&asset].stated.saturating_add(self.sums[&asset].estimated);
-        let Some(sum) = money(asset, total).filter(|_| self.excess.is_none()) else { return };
-        self.excess = self.rights.check_sum(sum, if total == added { above } else { Denied::StepsLimit }).err();
+        if let Some(sum) = money(asset, total)
+            && self.excess.is_none()
+        {
+            self.excess = self.rights.check_sum(sum, if total == added { above } else { Denied::StepsLimit }).err();
+        }
     }
 }

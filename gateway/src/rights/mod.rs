@@ -40,12 +40,28 @@ pub struct Rights {
     pub up_to: Vec<Limit>,
 }
 
+/// What the user calls the fields of [`Rights`], for error messages.
+#[derive(Clone, Copy, Debug)]
+pub struct FieldNames {
+    roles: &'static str,
+    accounts: &'static str,
+    up_to: &'static str,
+}
+
+impl FieldNames {
+    /// The options on the command line.
+    pub const FLAGS: Self = Self { roles: "--role", accounts: "--account", up_to: "--up-to" };
+    /// The keys of a stored token.
+    pub const KEYS: Self = Self { roles: "`roles`", accounts: "`accounts`", up_to: "`up_to`" };
+}
+
 impl Rights {
-    /// Checks that no part cancels another. The arguments are what the user calls the three fields.
+    /// Checks that no part cancels another.
     ///
     /// # Errors
     /// A message that names the conflicting field.
-    pub fn validate(&self, [roles, accounts, up_to]: [&str; 3]) -> Result<(), String> {
+    pub fn validate(&self, names: FieldNames) -> Result<(), String> {
+        let FieldNames { roles, accounts, up_to } = names;
         if self.has(Role::Spend) && self.has(Role::Pay) {
             return Err(format!("{roles}: pay would lift the restrictions of spend; choose one of them"));
         }
@@ -154,7 +170,7 @@ impl Rights {
 
     /// The patterns of the accounts that it may read, for a node's queries. Empty for all accounts.
     pub fn patterns(&self) -> Vec<String> {
-        self.accounts.iter().filter(|_| !self.sees_all()).cloned().map(String::from).collect()
+        if self.sees_all() { Vec::new() } else { self.accounts.iter().cloned().map(String::from).collect() }
     }
 
     /// The patterns that match the accounts that it may read among those that `wanted` match.

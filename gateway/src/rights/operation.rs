@@ -126,10 +126,13 @@ impl Rights {
     /// The reason for the denial.
     pub fn check_post(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
         match self.check_end(pending) {
-            Err(_) if self.has(Role::Spend) && pending.not_by.is_none() => match is_own {
-                true => self.check_payment(&pending.from, &pending.to),
-                false => Err(Denied::Spend("can capture only a hold that it created")),
-            },
+            Err(_) if self.has(Role::Spend) && pending.not_by.is_none() => {
+                if *is_own {
+                    self.check_payment(&pending.from, &pending.to)
+                } else {
+                    Err(Denied::Spend("can capture only a hold that it created"))
+                }
+            }
             allowed => allowed.and_then(|()| self.check_payee(&pending.to)),
         }
     }

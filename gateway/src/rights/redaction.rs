@@ -70,19 +70,24 @@ impl Rights {
 
     /// Redacts the lines of a history or statement.
     pub fn redact_postings(&self, postings: &mut [Posting]) {
-        // The refused refund of a draw is listed under every source, even one that had no part in the payment.
-        for posting in postings.iter_mut().filter(|_| !self.sees_all()) {
+        if self.sees_all() {
+            return;
+        }
+        for posting in postings {
+            // The refused refund of a draw is listed under every source, even one that had no part in the payment.
             if posting.kind == Some(LineKind::Refund) && posting.amount.is_none() {
                 (posting.by, posting.metadata, posting.memo, posting.reverses) = Default::default();
             }
-        }
-        for posting in postings.iter_mut().filter(|_| self.is_confined()) {
+            if !self.is_confined() {
+                continue;
+            }
             if is_control(posting.verb) || posting.kind == Some(LineKind::Open) {
                 (posting.by, posting.metadata) = Default::default();
             }
             // The ledger keeps one latest refund for all steps, which may be that of a foreign step.
-            if let Some((_, by)) =
-                posting.returned.as_mut().filter(|_| posting.leg.is_some() && posting.pending.is_none())
+            if posting.leg.is_some()
+                && posting.pending.is_none()
+                && let Some((_, by)) = &mut posting.returned
             {
                 by.clear();
             }
@@ -153,7 +158,7 @@ impl Rights {
 
     fn redact_steps(&self, operation: &mut OperationBody, lines: &[EntryLine<'_>]) {
         let OperationBody { steps: Some(steps), effects, failure, limit, .. } = operation else { return };
-        for effects in effects.iter_mut() {
+        if let Some(effects) = effects {
             effects.retain(|effect| self.sees_either(&effect.from, &effect.to));
         }
         for (index, step) in (0..=u8::MAX).zip(steps.iter_mut()) {
@@ -167,10 +172,12 @@ impl Rights {
                 || lines.iter().any(|line| Some(line.step) == step.index.map(usize::from) && self.sees_line(line))
         });
         // It is what the stated amounts of all steps have left of a token's limit.
-        limit.take_if(|_| steps.len() < count);
+        if steps.len() < count {
+            *limit = None;
+        }
         effects.take_if(|effects| effects.is_empty());
         failure.take_if(|failure| !steps.iter().any(|step| step.index == Some(failure.step)));
-        for failure in failure.iter_mut() {
+        if let Some(failure) = failure {
             _ = failure.account.take_if(|account| !self.sees_name(account));
         }
     }

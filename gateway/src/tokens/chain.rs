@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::entry::Hex;
 use super::{Expiry, Token};
-use crate::rights::{Limit, Rights, Role, Scope};
+use crate::rights::{FieldNames, Limit, Rights, Role, Scope};
 
 /// The value of a secret's setting. One with an unknown field does not work, since that field may be a restriction.
 #[derive(Deserialize, Serialize)]
@@ -56,7 +56,7 @@ impl Secret {
         let record: Record = serde_json::from_slice(value).map_err(|error| error.to_string())?;
         let Record { name, roles, accounts, payees, up_to, ids, expires, created_ms, replaces } = record;
         let rights = Rights { roles, accounts, payees, up_to };
-        rights.validate(["`roles`", "`accounts`", "`up_to`"])?;
+        rights.validate(FieldNames::KEYS)?;
         let token = Token { name, sha256, old_sha256: None, expires, old_expires: None, ids, created_ms, rights };
         Ok(Self { token: Arc::new(token), replaces: replaces.map(|hex| hex.0) })
     }

@@ -64,9 +64,10 @@ impl Cli<'_> {
             let taken = cluster::used_on(&self.known_tokens().await, &BTreeSet::new());
             taken.check(&commands::token_of(args.clone())?)?;
         }
-        let issued = match is_local {
-            true => commands::add(self.path, args.clone())?,
-            false => cluster::add(&self.node, self.path, args.clone()).await?,
+        let issued = if is_local {
+            commands::add(self.path, args.clone())?
+        } else {
+            cluster::add(&self.node, self.path, args.clone()).await?
         };
         self.deliver(&args.name, &issued, is_local, None).await?;
         output::note(format_args!(
@@ -84,9 +85,10 @@ impl Cli<'_> {
         let chain = self.known_tokens().await;
         let is_local = self.is_in_file_only(name, &chain) && (self.has_entry(name) || !self.uses_cluster);
         let ended = if is_local { self.old_secrets(name) } else { cluster::old_secrets(&chain, name) };
-        let mut issued = match is_local {
-            true => commands::renew(self.path, name, expires)?,
-            false => cluster::renew(&self.node, self.path, name, expires).await?,
+        let mut issued = if is_local {
+            commands::renew(self.path, name, expires)?
+        } else {
+            cluster::renew(&self.node, self.path, name, expires).await?
         };
         if !ended.is_empty() {
             issued.warnings.push(
@@ -125,9 +127,10 @@ impl Cli<'_> {
         before: Option<&Token>,
     ) -> Result<(), Failure> {
         let Err(lost) = delivery::print(&issued.secret) else { return Ok(()) };
-        let withdrawn = match is_local {
-            true => commands::withdraw(self.path, issued.sha256, before.cloned()).map_err(|error| error.to_string()),
-            false => self.node.write(vec![revocation(issued.sha256, name)]).await.map_err(|error| error.to_string()),
+        let withdrawn = if is_local {
+            commands::withdraw(self.path, issued.sha256, before.cloned()).map_err(|error| error.to_string())
+        } else {
+            self.node.write(vec![revocation(issued.sha256, name)]).await.map_err(|error| error.to_string())
         };
         let outcome = match withdrawn {
             Ok(()) => format!("the new secret of token {name} was withdrawn; repeat the command"),
@@ -290,7 +293,9 @@ impl Cli<'_> {
             warnings
                 .push("this gateway accepts none of the cluster's tokens; set http.cluster_tokens = true".to_owned());
         }
-        warnings.extend((!chain.problems.is_empty()).then(|| some_of(&chain.problems, "; ")));
+        if !chain.problems.is_empty() {
+            warnings.push(some_of(&chain.problems, "; "));
+        }
         warn(&warnings);
         super::Tokens::of(&document).check(self.path)
     }

@@ -10,13 +10,13 @@ use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
 use super::document::{Document, ParseResult};
-use super::kept::{self, ClusterCopy};
+use super::kept::{self, ClusterCopy, Revocations};
 use super::secret::Scheme;
 use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
 use super::used::UsedNamesAndPrefixes;
 use super::{Expiry, Token, Tokens, secret};
 use crate::args::AddArgs;
-use crate::rights::{Limit, Rights, Role, Scope};
+use crate::rights::{FieldNames, Limit, Rights, Role, Scope};
 
 const SECRET_BYTES_MAX: u64 = 1_024;
 
@@ -38,7 +38,7 @@ pub struct Issued {
 /// Creates a token.
 ///
 /// # Errors
-/// The name or the ids are taken, an argument is invalid, or the file is full or cannot be written.
+/// The name or the id prefix is taken, an argument is invalid, or the file is full or cannot be written.
 pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     let secret_file = args.dev_secret_file.clone();
     let mut token = token_of(args)?;
@@ -47,9 +47,13 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     let mut used = UsedNamesAndPrefixes::default();
     used.add_file(&document);
     used.check(&token)?;
-    // Under the lock, so that it is later than the revocation of the name's last holder.
+    // `Token::is_author` needs this time, so that a `spend` token inherits nothing from the last holder of its name.
+    // It is read under the lock, so that it is later than that holder's revocation.
     token.created_ms = token.rights.has(Role::Spend).then(now_ms);
-    let secret = secret_file.map_or_else(secret::generate, |file| chosen_secret(&file, path, &document))?;
+    let secret = match secret_file {
+        Some(file) => chosen_secret(&file, path, &document)?,
+        None => secret::generate()?,
+    };
     let mut issued = issue(path, &document, &mut token, secret);
     issued.warnings.extend(unused_limits(&token.rights));
     document.push(token);
@@ -69,8 +73,7 @@ fn chosen_secret(file: &Path, path: &Path, document: &Document) -> Result<String
     let text = read_text(file, SECRET_BYTES_MAX).map_err(Failure::io(format!("cannot read {}", file.display())))?;
     let secret = text.map(|text| text.trim().to_owned()).filter(|secret| !secret.is_empty());
     let secret = secret.ok_or_else(|| bad_argument("--dev-secret-file", "the file is empty or too long"))?;
-    let mut revoked = kept::revocations(path)?;
-    revoked.extend(ClusterCopy::load(path).unwrap_or_default().tokens.revoked);
+    let revoked = revoked_secrets(path)?;
     if Scheme::ALL.into_iter().any(|scheme| revoked.contains_key(&scheme.hash(&secret))) {
         return Err(Failure::Usage("this secret was revoked, which is final; choose another".to_owned()));
     }
@@ -80,11 +83,20 @@ fn chosen_secret(file: &Path, path: &Path, document: &Document) -> Result<String
     }
 }
 
+/// The secrets that were revoked on this machine, and those in the gateway's copy of the cluster's tokens.
+/// An unreadable copy counts as empty.
+fn revoked_secrets(path: &Path) -> Result<Revocations, Failure> {
+    let mut revoked = kept::revocations(path)?;
+    revoked.extend(ClusterCopy::load(path).unwrap_or_default().tokens.revoked);
+    Ok(revoked)
+}
+
 /// The token that the arguments describe, still without a secret.
 pub(super) fn token_of(args: AddArgs) -> Result<Token, Failure> {
     let AddArgs { name, roles, accounts, payees, up_to, ids, expires, local: _, dev_secret_file: _ } = args;
     let name = Author::parse(&name).map_err(|error| bad_argument("name", error))?;
-    if !name.is_known() {
+    let is_numeric_uid = !name.is_known();
+    if is_numeric_uid {
         return Err(bad_argument("name", format!("{name} looks like a numeric user id; choose another name")));
     }
     let accounts = accounts.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
@@ -96,7 +108,7 @@ pub(super) fn token_of(args: AddArgs) -> Result<Token, Failure> {
     let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| bad_argument("--ids", why))?;
     let expires = expiry(expires.as_deref())?;
     let rights = Rights { roles, accounts, payees, up_to };
-    rights.validate(["--role", "--account", "--up-to"]).map_err(Failure::Usage)?;
+    rights.validate(FieldNames::FLAGS).map_err(Failure::Usage)?;
     let is_restricted = !rights.accounts.is_empty() || !rights.payees.is_empty() || !rights.up_to.is_empty();
     if rights.is_metrics_only() && (is_restricted || ids.is_some()) {
         let why = "cannot be combined with --account, --payee, --up-to or --ids: it only reads /metrics";
@@ -170,12 +182,12 @@ pub fn end_old(path: &Path, name: &str) -> Result<(), Failure> {
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
     let (at, token) = find(path, &document, name)?;
-    document.entries[at].set(token.newest());
+    document.entries[at].set(token.without_old_secret());
     storage::write(path, &document.to_string())
 }
 
-/// Revokes a token, whatever is wrong with its entry or the file. Its ids stay reserved for a successor. Returns what
-/// is still wrong with the file.
+/// Revokes a token, whatever is wrong with its entry or the file. Its id prefix stays reserved for a successor.
+/// Returns what is still wrong with the file.
 ///
 /// # Errors
 /// No token has this name, or the file cannot be read or written.
@@ -183,16 +195,24 @@ pub fn revoke(path: &Path, name: &str) -> Result<Vec<String>, Failure> {
     let _lock = storage::lock(path)?;
     let mut document = Document::parse(&String::from_utf8_lossy(&storage::read(path, usize::MAX)?));
     if !document.remove(name) {
-        return Err(Document::load(path).err().unwrap_or_else(|| unknown(name)));
+        // A broken file may be the reason why the name was not found, so its error comes first.
+        Document::load(path)?;
+        return Err(unknown(name));
     }
     let text = document.to_string();
     let mut left = Document::parse(&text);
     if left.fatal.is_none() && text.len() <= LOAD_BYTES_MAX {
         storage::write(path, &text)?;
-        let oversized = "the file exceeds 4 MiB, so gateways up to 0.3.0 miss this revocation; revoke unused tokens";
-        let oversized = (text.len() > WRITE_BYTES_MAX).then(|| oversized.to_owned());
-        return Ok(warnings(path, &left).into_iter().chain(oversized).collect());
+        let mut warnings = warnings(path, &left);
+        if text.len() > WRITE_BYTES_MAX {
+            let oversized =
+                "the file exceeds 4 MiB, so gateways up to 0.3.0 miss this revocation; revoke unused tokens";
+            warnings.push(oversized.to_owned());
+        }
+        return Ok(warnings);
     }
+    // A running gateway cannot load this file, and so keeps the tokens that it has. It still reads the tombstones, in
+    // `Tokens::without_revoked`.
     left.add_tombstone(name);
     storage::write(path, &left.to_string())?;
     let why = Document::load(path).err().map(|error| error.to_string()).unwrap_or_default();
@@ -227,7 +247,10 @@ fn issue(path: &Path, document: &Document, token: &mut Token, secret: String) ->
 }
 
 fn warnings(path: &Path, document: &Document) -> Vec<String> {
-    Vec::from_iter(Tokens::of(document).check(path).err().map(|error| error.to_string()))
+    match Tokens::of(document).check(path) {
+        Ok(()) => Vec::new(),
+        Err(error) => vec![error.to_string()],
+    }
 }
 
 fn write_grown(path: &Path, document: &Document) -> Result<(), Failure> {

@@ -71,9 +71,14 @@ impl Document {
         if let Some(expanded) = expand_inline_tokens(head) {
             return Self::parse(&(expanded + &text[head.len()..]));
         }
-        let (reserved, entries, unknown_keys) = Default::default();
-        let mut document =
-            Self { head: head.to_owned(), reserved, uses_cluster: false, entries, unknown_keys, fatal: None };
+        let mut document = Self {
+            head: head.to_owned(),
+            reserved: Vec::new(),
+            uses_cluster: false,
+            entries: Vec::new(),
+            unknown_keys: Vec::new(),
+            fatal: None,
+        };
         document.fatal = document.read_head().err();
         let mut line = 1 + head.matches('\n').count();
         for text in sections {
@@ -314,7 +319,10 @@ fn describe(text: &str, first: usize, error: &toml::de::Error) -> String {
     let message =
         error.message().replacen("unknown field", "unknown key", 1).replacen("missing field", "missing key", 1);
     // An error in a value does not name its key, which is the last one before it.
-    let key = strings(before).last().filter(|_| !message.contains("key")).map(|(key, _)| format!("`{key}`: "));
+    let key = match strings(before).last() {
+        Some((key, _)) if !message.contains("key") => format!("`{key}`: "),
+        _ => String::new(),
+    };
     let line = first + before.matches('\n').count();
-    format!("line {line}: {}", visible(&(key.unwrap_or_default() + &message)))
+    format!("line {line}: {}", visible(&(key + &message)))
 }

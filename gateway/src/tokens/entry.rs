@@ -12,7 +12,7 @@ use raftbank_client::ledger::{Author, Hash, RequestId};
 use serde::{Deserialize, Serialize};
 
 use super::{Expiry, Token};
-use crate::rights::{Limit, Rights, Role, Scope};
+use crate::rights::{FieldNames, Limit, Rights, Role, Scope};
 
 const METRICS_SCOPE: &str = "world:METRICSONLY";
 /// A real metrics token has no limit, so this identifies a placeholder that has lost its table.
@@ -115,7 +115,7 @@ impl Section {
             return Err("`payees` is empty; list at least one, or \"*\" for any".to_owned());
         }
         let rights = Rights { roles, accounts, payees: payees.unwrap_or_default(), up_to };
-        rights.validate(["`roles`", "`accounts`", "`up_to`"])?;
+        rights.validate(FieldNames::KEYS)?;
         let sha256 = sha256.0;
         let old_sha256 = old_sha256.map(|hex| hex.0);
         Ok(Some(Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights }))

@@ -129,7 +129,7 @@ impl Plan<'_> {
         let setting = |token: Token, replaces| {
             setting_of(&Secret { token: Arc::new(token), replaces }).map_err(|failure| failure.to_string())
         };
-        let newest = setting(token.newest(), token.old_sha256)?;
+        let newest = setting(token.without_old_secret(), token.old_sha256)?;
         if let Some(old) = old.filter(|old| !continues && !is_revoked(old.sha256)) {
             self.old_secrets.push(setting(old, None)?);
         }

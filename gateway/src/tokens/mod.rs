@@ -86,13 +86,13 @@ impl Token {
     }
 
     /// The token with only its newest secret.
-    fn newest(&self) -> Self {
+    fn without_old_secret(&self) -> Self {
         Self { old_sha256: None, old_expires: None, ..self.clone() }
     }
 
     /// The token with only its previous secret, during a rotation.
     fn previous(&self) -> Option<Self> {
-        Some(Self { sha256: self.old_sha256?, expires: self.old_expires, ..self.newest() })
+        Some(Self { sha256: self.old_sha256?, expires: self.old_expires, ..self.without_old_secret() })
     }
 
     /// Whether no other token may have its name.
@@ -140,7 +140,7 @@ impl Tokens {
         let prefixes = document.entries.iter().filter_map(|entry| entry.ids()).chain(&document.reserved);
         let mut by_sha256 = BTreeMap::new();
         for token in document.entries.iter().filter_map(|entry| entry.token()) {
-            by_sha256.insert(token.sha256, Arc::new(token.newest()));
+            by_sha256.insert(token.sha256, Arc::new(token.without_old_secret()));
         }
         for old in document.entries.iter().filter_map(|entry| entry.token()?.previous()) {
             by_sha256.entry(old.sha256).or_insert_with(|| Arc::new(old));
@@ -158,9 +158,9 @@ impl Tokens {
             return Ok(());
         }
         let mut lines = self.problems.iter().take(PROBLEMS_MAX).cloned().collect::<Vec<_>>();
-        lines.extend(
-            (self.problems.len() > PROBLEMS_MAX).then(|| format!("{} more", self.problems.len() - PROBLEMS_MAX)),
-        );
+        if self.problems.len() > PROBLEMS_MAX {
+            lines.push(format!("{} more", self.problems.len() - PROBLEMS_MAX));
+        }
         Err(storage::invalid(path, lines.join("; ")))
     }
 

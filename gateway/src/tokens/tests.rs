@@ -17,9 +17,10 @@ fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
 }
 
 fn renew(path: &Path, name: &str, end_old: bool, expires: Option<&str>) -> Result<Option<String>, Failure> {
-    match end_old {
-        true => commands::end_old(path, name).map(|()| None),
-        false => commands::renew(path, name, expires).map(|issued| Some(issued.secret)),
+    if end_old {
+        commands::end_old(path, name).map(|()| None)
+    } else {
+        commands::renew(path, name, expires).map(|issued| Some(issued.secret))
     }
 }
 

@@ -45,7 +45,10 @@ impl Pace {
         }
         self.failures = if has_failed { self.failures.saturating_add(1) } else { 0 };
         let backoff = (pause * (1 << self.failures.min(DOUBLINGS_MAX))).min(BACKOFF_MAX);
-        let asked = usage.retry_after.filter(|_| has_failed).unwrap_or_default().min(RETRY_AFTER_MAX);
+        let asked = match usage.retry_after {
+            Some(asked) if has_failed => asked.min(RETRY_AFTER_MAX),
+            _ => Duration::ZERO,
+        };
         self.due = now + (pause * usage.requests).max(backoff).max(asked);
     }
 }

@@ -133,7 +133,7 @@ impl Rounds<'_> {
             }
             let usage = transport.take_usage();
             let has_failed = failure.is_some_and(|why| *why != NotCosigned::Overtaken);
-            if let Some(asked) = usage.retry_after.filter(|_| has_failed) {
+            if has_failed && let Some(asked) = usage.retry_after {
                 tracing::info!("witness {name} asks for a pause of {} s", asked.as_secs());
             }
             self.paces.send_modify(|paces| paces[position].record(usage, has_failed, self.setup.pause, Instant::now()));

@@ -245,7 +245,9 @@ impl Samples {
         }
         for member in &diagnosis.members {
             let labels = [node, ("member", member.id.as_str())];
-            if let Some(offset_ms) = member.clock_offset_ms.filter(|_| member.reachable) {
+            if member.reachable
+                && let Some(offset_ms) = member.clock_offset_ms
+            {
                 let name = "node_member_clock_offset_seconds";
                 let help = "The member's clock minus the node's";
                 self.set(name, help, &labels, offset_ms as f64 / 1e3);
