@@ -150,7 +150,10 @@ mod tests {
     }
 
     fn open(path: &Path) -> Result<WitnessState, crate::failure::Failure> {
-        WitnessState::open(path, None).map(|(_, state)| state)
+        let opened = WitnessState::open(path, None).map(|(_, state)| state);
+// A process that another test has just forked may still hold the lock, so the next call gets a new file.
+fs::remove_file(format!("{}.lock", path.display())).expect("the lock file");
+opened
     }
 
     #[test]
