@@ -12,17 +12,17 @@ use crate::output::note;
 const AMPLE_DECIMALS_MAX: u8 = 9;
 
 /// Prints the caveats of a new ledger's assets and zone.
-pub fn of_ledger(assets: &[Asset], zone: Option<&str>) {
+pub fn warn_about_ledger(assets: &[Asset], zone: Option<&str>) {
     for asset in assets {
-        of_asset(*asset);
+        warn_about_asset(*asset);
     }
     if let Some(zone) = zone {
-        of_zone(zone);
+        warn_about_zone(zone);
     }
 }
 
 /// States an asset's largest balance, with a warning if that is small.
-pub fn of_asset(asset: Asset) {
+pub fn warn_about_asset(asset: Asset) {
     let largest = format!("an account can hold at most {}", asset.tell(BALANCE_MAX));
     match asset.decimals() {
         ..=AMPLE_DECIMALS_MAX => note(&largest),
@@ -34,7 +34,7 @@ pub fn of_asset(asset: Asset) {
 }
 
 /// Warns of a zone such as `Etc/GMT+9`, whose sign IANA defines as POSIX does: positive to the west.
-pub fn of_zone(zone: &str) {
+pub fn warn_about_zone(zone: &str) {
     if !zone.starts_with("Etc/GMT") {
         return;
     }
@@ -50,7 +50,7 @@ pub fn of_zone(zone: &str) {
 }
 
 /// Warns if the ledger's date is in the future.
-pub fn of_calendar(calendar: &Calendar) {
+pub fn warn_about_calendar(calendar: &Calendar) {
     if let Some(warning) = future_date_warning(calendar, raftbank_os::time::now_ms()) {
         note(&format!("warning: {warning}"));
     }

@@ -196,7 +196,8 @@ impl Context {
     /// see [`Context::stale`]. A report that ends at a block which the node has needs no quorum.
     pub async fn caught_up(&self, until: Option<When>) -> Result<Self, ApiError> {
         let is_final = matches!(until, Some(When::Height(height)) if height <= self.node.status().await?.height);
-        let ready = if is_final { self.node.check_serving().await } else { self.answer(self.node.catch_up()).await };
+        let ready =
+            if is_final { self.node.check_serving().await } else { self.with_spinner(self.node.catch_up()).await };
         if ready.is_ok() { Ok(self.clone()) } else { self.stale().await }
     }
 
@@ -206,7 +207,7 @@ impl Context {
         &self,
         read: impl Future<Output = Result<T, E>>,
     ) -> Result<(Self, T), E> {
-        let freshness = self.answer(self.node.try_catch_up()).await;
+        let freshness = self.with_spinner(self.node.try_catch_up()).await;
         let result = read.await?;
         let context = if freshness.is_stale() { self.stale().await? } else { self.clone() };
         Ok((context, result))
@@ -216,7 +217,7 @@ impl Context {
     pub async fn for_report(&self, until: Option<&Moment>) -> Result<(Self, Calendar), ApiError> {
         let context = self.caught_up(until.map(|until| until.in_utc)).await?;
         let calendar = context.node.calendar().await?;
-        crate::caveats::of_calendar(&calendar);
+        crate::caveats::warn_about_calendar(&calendar);
         Ok((context, calendar))
     }
 
@@ -243,7 +244,7 @@ impl Context {
     }
 
     /// Awaits a response from the node. If it is slow, a terminal shows a spinner with the time left.
-    pub async fn answer<T>(&self, answer: impl Future<Output = T>) -> T {
+    pub async fn with_spinner<T>(&self, answer: impl Future<Output = T>) -> T {
         let started = Instant::now();
         let mut answer = pin!(answer);
         if let Ok(answer) = timeout(SPINNER_DELAY, &mut answer).await {

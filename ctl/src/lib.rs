@@ -6,6 +6,7 @@ mod caveats;
 mod cli;
 mod commands;
 mod context;
+mod dev_advice;
 mod failure;
 mod files;
 mod interrupt;
@@ -16,6 +17,7 @@ mod payment_file;
 mod prompt;
 #[cfg(test)]
 mod properties;
+mod shell;
 pub mod submit;
 mod survey;
 mod typed;
@@ -64,7 +66,7 @@ pub fn run() -> u8 {
         }
         let mut context = Context::new(args.options.with_node_selected(&[]).await?);
         match args.command {
-            BankCommand::Shell => commands::accounts::shell::run(&mut context).await,
+            BankCommand::Shell => shell::run(&mut context).await,
             command => cli::dispatch(&mut context, command).await,
         }
     });

@@ -6,8 +6,8 @@ use raftbank_client::money;
 use raftbank_client::when::when;
 
 use crate::cli;
-use crate::commands::accounts::shell::split;
 use crate::commands::faults::{delay, loss};
+use crate::shell::split;
 
 /// Quotes a word with a quote character that it does not contain.
 fn quoted(word: &String) -> Option<String> {

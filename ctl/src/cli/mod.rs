@@ -87,7 +87,7 @@ Example:
     Transaction(transaction::TransactionArgs),
     /// Refund a payment in full or in part
     #[command(visible_alias = "reverse")]
-    Refund(refund::ReverseArgs),
+    Refund(refund::RefundArgs),
     /// Show an account's balance and the amount on hold
     Balance(balance::BalanceArgs),
     /// List all accounts (the trial balance; it sums to 0)
@@ -264,7 +264,7 @@ pub async fn dispatch(context: &mut Context, command: BankCommand) -> Result<(),
     }
     let mut failure = faults::explain(context, failure).await;
     if !is_about_installation {
-        dev::advice::adapt_failure(&mut failure, context).await;
+        crate::dev_advice::adapt_failure(&mut failure, context).await;
     }
     Err(failure)
 }

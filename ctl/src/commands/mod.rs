@@ -1,5 +1,5 @@
 //! The commands, with one module for each group of `bankctl --help`. Within a group, each command's file holds its
-//! arguments, its help text and its implementation.
+//! arguments, its help text and its implementation. Only the shell is elsewhere, because it runs the others.
 
 pub mod accounts;
 pub mod cluster;

@@ -9,8 +9,10 @@ use rustix::fs::{Access, FlockOperation, access, flock};
 use rustix::io::Errno;
 use tokio::net::UnixStream;
 
+pub use super::absence::Absence;
 use super::files::{self, FileError, NodeFile};
 use super::paths::{NodePaths, instances};
+use super::recovery::unfinished_recovery;
 use super::unit::{self, Unit, UnitStatus};
 use super::users::{self, CurrentUser};
 use super::{command, in_time, restore};
@@ -28,17 +30,6 @@ const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bu
 const SOCKET_LIST_BYTES_MAX: u64 = 16 << 20;
 /// The most instances that a message lists.
 const INSTANCES_LISTED_MAX: usize = 7;
-
-/// The reason why no node responds.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Absence {
-    /// For scripts, in snake case.
-    pub code: &'static str,
-    /// The diagnosis.
-    pub message: String,
-    /// The steps to take, in order.
-    pub next: Vec<String>,
-}
 
 impl Absence {
     fn new(code: &'static str, message: impl Into<String>, next: impl IntoIterator<Item = impl Into<String>>) -> Self {
@@ -92,7 +83,7 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     let Some(config) = paths.config.clone() else { return Err(unpackaged_socket(socket)) };
     let file = paths.file().map_err(|file_error| unconfigured(&config, &file_error))?;
     // Starting the node would leave the relay and the gateway with the old cluster.
-    if let Some(remedy) = crate::commands::cluster::deployment::unfinished_recovery(parent_dir(&config)) {
+    if let Some(remedy) = unfinished_recovery(parent_dir(&config)) {
         let message = "bankctl cluster recover has not finished on this machine";
         return Err(Absence::new(restore::UNFINISHED, message, [remedy]));
     }
@@ -182,9 +173,10 @@ fn permission(socket: &Path, caller: &CurrentUser) -> Option<Absence> {
 /// Diagnoses a socket outside the packaged paths.
 fn unpackaged_socket(socket: &Path) -> Absence {
     let there = socket.exists();
-    let message = match there {
-        true => format!("nothing is listening on {}: the daemon that created it has exited", socket.display()),
-        false => format!("the socket {} does not exist", socket.display()),
+    let message = if there {
+        format!("nothing is listening on {}: the daemon that created it has exited", socket.display())
+    } else {
+        format!("the socket {} does not exist", socket.display())
     };
     let next = [
         "select the node with --socket PATH; an installed node listens on /run/raftbank/raftbankd.sock",
@@ -198,9 +190,10 @@ fn unconfigured(config: &Path, file_error: &FileError) -> Absence {
     match file_error {
         FileError::Missing(_) => {
             let installed = command::find_own("raftbankd").is_some();
-            let first = match installed {
-                true => SET_UP,
-                false => "to set up a node: install the package (installation.md, Set up a cluster)",
+            let first = if installed {
+                SET_UP
+            } else {
+                "to set up a node: install the package (installation.md, Set up a cluster)"
             };
             let next = [
                 first,

@@ -2,12 +2,15 @@
 //!
 //! Everything here is read-only, has a timeout, and reads a bounded amount.
 
+mod absence;
 pub mod command;
+pub mod dev_cluster;
 pub mod diagnosis;
 pub mod files;
 pub mod paths;
 pub mod raftbankd;
 pub mod ranges;
+pub mod recovery;
 pub mod restore;
 pub mod sockets;
 pub mod space;

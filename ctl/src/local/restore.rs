@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_backup::Staged;
 
-use super::diagnosis::Absence;
+use super::absence::Absence;
 use super::files;
 
 /// The error code.

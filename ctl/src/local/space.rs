@@ -1,9 +1,13 @@
-//! The disk space that a directory takes, and that is left.
+//! The disk space that a directory takes and that is left, and where the backups take theirs.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
+
+/// raftbank-backup.service points this at its `BACKUP_DIR`.
+const BACKUP_LINK: &str = "/var/cache/raftbank-backup/directory";
+const DEFAULT_BACKUP_DIR: &str = "/var/backups/raftbank";
 
 /// The bytes allocated below `dir`, and whether that is all of them.
 pub fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
@@ -30,4 +34,11 @@ pub fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
 pub fn free_bytes(dir: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// The backup timer's directory, and the default one, which keeps its backups when the setting changes.
+pub fn backup_directories() -> Vec<PathBuf> {
+    let mut dirs: Vec<_> = [BACKUP_LINK, DEFAULT_BACKUP_DIR].into_iter().flat_map(fs::canonicalize).collect();
+    dirs.dedup();
+    dirs
 }

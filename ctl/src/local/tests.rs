@@ -219,9 +219,10 @@ async fn machine_with_instances_is_not_advised_to_init() {
         fs::create_dir_all(system.path(path)).unwrap();
         let why = system.why().await;
         assert_eq!(why.code, OTHER_NODES, "{why:?}");
-        let expected = match path.ends_with(".sock") {
-            true => format!("--socket {}", system.path(path).display()),
-            false => "systemctl start raftbankd@n2".to_owned(),
+        let expected = if path.ends_with(".sock") {
+            format!("--socket {}", system.path(path).display())
+        } else {
+            "systemctl start raftbankd@n2".to_owned()
         };
         assert_eq!(why.next, [expected]);
         // An initialized plain node takes precedence.

@@ -5,8 +5,8 @@ use raftbank_client::text::visible;
 use raftbank_client::{Moved, NodeClient};
 use raftbank_frontend::words::{counted, duration};
 use raftbank_ledger::{
-    Account, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement, Operation,
-    Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
+    Account, AccountState, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement,
+    Operation, Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -268,4 +268,13 @@ pub fn entry(Entry { request, outcome }: &Entry) -> String {
         code => format!("refused ({code})"),
     };
     format!("request {}: {} {}: {outcome}", request.id, verb(request.verb()), self::request(request).join("; "))
+}
+
+/// Describes an account's overdraft limit or closed state; empty if it has neither.
+pub fn terms(state: &AccountState) -> String {
+    match state.overdraft() {
+        _ if state.is_closed() => "closed".to_owned(),
+        0 => String::new(),
+        some => format!("overdraft {}", state.asset.show_overdraft(some)),
+    }
 }

@@ -4,6 +4,7 @@
 pub mod csv;
 pub mod describe;
 pub mod fit;
+pub mod maintenance;
 pub mod report;
 pub mod screen;
 pub mod table;

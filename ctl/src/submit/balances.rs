@@ -6,8 +6,8 @@ use raftbank_client::{AccountAfter, WriteReport};
 use raftbank_ledger::{Operation, Request};
 use tokio::time::{Instant, timeout_at};
 
-use crate::commands::accounts::list::terms;
 use crate::context::Context;
+use crate::output::describe::terms;
 use crate::output::{lines, shown};
 
 const BALANCES_SHOWN: usize = 10;

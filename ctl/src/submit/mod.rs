@@ -58,7 +58,7 @@ pub async fn build_step(context: &Context, write: &WriteArgs, step: NewStep, for
     let mut draft = Draft::new(&steps, form);
     draft.id = id.as_ref();
     draft.needs_holds = false;
-    let built = context.answer(context.node.build(draft)).await.map_err(|failed| not_built(failed.error))?;
+    let built = context.with_spinner(context.node.build(draft)).await.map_err(|failed| not_built(failed.error))?;
     let typed = match &steps[0] {
         NewStep::Transfer { amount, .. } | NewStep::Hold { amount, .. } => Some(amount),
         NewStep::Post { amount, .. }
@@ -117,7 +117,7 @@ async fn submit(
     if options.has_generated_id && !options.is_dry_run {
         output::new_id(id);
     }
-    let execution = context.answer(context.node.execute_with_effects(&request, options)).await;
+    let execution = context.with_spinner(context.node.execute_with_effects(&request, options)).await;
     let mut execution = execution.map_err(|error| without_outcome(id, error, options))?;
     if !context.out.is_json() {
         execution.report.warnings.retain(|warning| !confirmed.contains(warning));
@@ -142,7 +142,7 @@ async fn confirm_draws(context: &Context, request: &Request, options: WriteOptio
         return Ok(Vec::new());
     }
     let dry_run = context.node.execute_with_effects(request, WriteOptions { is_dry_run: true, ..options });
-    let tried = context.answer(dry_run).await;
+    let tried = context.with_spinner(dry_run).await;
     let report = tried.map_err(|error| without_outcome(request.id.as_str(), error, options))?.report;
     // A retry moves nothing, and must get its first outcome.
     if report.written.duplicate || report.warnings.is_empty() {

@@ -118,9 +118,10 @@ fn run_until_decided(
     while is_wanted() {
         let begun = Instant::now();
         let show = |done, total| {
-            let step = match done < total {
-                true => format!("has executed {}", format::progress(done, Some(total), "blocks", begun.elapsed())),
-                false => "has executed all blocks, and is checking the index".to_owned(),
+            let step = if done < total {
+                format!("has executed {}", format::progress(done, Some(total), "blocks", begun.elapsed()))
+            } else {
+                "has executed all blocks, and is checking the index".to_owned()
             };
             scrubber
                 .set_verification(Some(Finding::note(CHECK, format!("{UNVERIFIED}. In the background, it {step}"))));

@@ -268,8 +268,11 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
         }
         let fields = format!("payment={id}&hold={id}&q={id}&name={account}&account={account}&height=9&format=csv");
         for path in ui_paths() {
-            let more =
-                if path.starts_with("/pay") && !path.starts_with("/payments") { format!("from={account}&to=a0&amount=0.001") } else { String::new() };
+            let more = if path.starts_with("/pay") && !path.starts_with("/payments") {
+                format!("from={account}&to=a0&amount=0.001")
+            } else {
+                String::new()
+            };
             let key = if ["/request", "/receipt"].contains(&&*path) { id } else { "k:2" };
             let form = format!("{fields}&id={key}&file=request&{more}");
             responses.push((format!("GET {path}?{form}"), browse(api, token, &format!("GET {path}?{form}"), "")));
@@ -281,7 +284,9 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
     }
     // Two forms offer every asset, as `/v1/assets` does. The login page asks for the token's secret.
     let is_harmless = |what: &str| what.contains(" /login");
-    let responses = responses.into_iter().map(|(what, text)| (what, text.replace("<option>USD", "").replace(r#"<option value="USD">USD"#, "")));
+    let responses = responses
+        .into_iter()
+        .map(|(what, text)| (what, text.replace("<option>USD", "").replace(r#"<option value="USD">USD"#, "")));
     responses
         .filter(|(what, text)| leaks(text) && !is_harmless(what))
         .map(|(what, text)| format!("{what}: {text}"))

@@ -9,10 +9,10 @@ use raftbank_client::text::visible;
 use raftbank_client::{AccountNow, Span, account};
 use raftbank_ledger::Account;
 
-use super::list::terms;
 use crate::commands::proofs::checkpoint;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::output::describe::terms;
 use crate::output::progress;
 use crate::typed::Moment;
 
@@ -68,7 +68,7 @@ pub async fn run(context: &mut Context, args: BalanceArgs) -> Result<(), Failure
 }
 
 async fn now(context: &mut Context, account: &Account, local: bool) -> Result<(), Failure> {
-    let details = context.answer(context.node.account_details(account, local)).await?;
+    let details = context.with_spinner(context.node.account_details(account, local)).await?;
     if local {
         context.say_who().await;
     }

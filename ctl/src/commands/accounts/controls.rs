@@ -64,7 +64,7 @@ pub async fn period(context: &mut Context, args: PeriodArgs) -> Result<(), Failu
         Some(PeriodAction::Close(DayArgs { day, write })) => (write, Operation::ClosePeriod { through: day }),
         Some(PeriodAction::Reopen(DayArgs { day, write })) => (write, Operation::ReopenPeriod { from: day }),
         None => {
-            let day = context.answer(context.node.closed_through(false)).await?;
+            let day = context.with_spinner(context.node.closed_through(false)).await?;
             context.out.result(PeriodBody { closed_through: day.map(|day| day.to_string()) }, || {
                 day.map_or("no period is closed".to_owned(), |day| format!("closed through {day}"))
             });

@@ -57,7 +57,7 @@ pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
         let message = format!("a key must be 1 to {KEY_BYTES_MAX} bytes long, but this one is {}", key.len());
         return Err(Failure::usage("bad_key", message));
     }
-    let ValueReply { value, height, .. } = context.answer(context.node.get(key.as_str(), local)).await?;
+    let ValueReply { value, height, .. } = context.with_spinner(context.node.get(key.as_str(), local)).await?;
     if local {
         context.say_who().await;
     }

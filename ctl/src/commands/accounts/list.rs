@@ -14,6 +14,7 @@ use tempfile::SpooledTempFile;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::csv;
+use crate::output::describe::terms;
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
 use crate::output::{Format, progress, to_object};
@@ -78,7 +79,7 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
         Some(at) => context.node.scan_accounts(ScanAt::Past(at), progress("accounts"), visit).await?,
         None => {
             let at = if args.local { ScanAt::Local } else { ScanAt::Latest };
-            context.answer(context.node.scan_accounts(at, |_, _| {}, visit)).await?
+            context.with_spinner(context.node.scan_accounts(at, |_, _| {}, visit)).await?
         }
     };
     for account in implicit {
@@ -151,15 +152,6 @@ async fn write(
         Format::Json | Format::Jsonl => report.end_object(&body),
     }
     Ok(())
-}
-
-/// Describes an account's overdraft limit or closed state; empty if it has neither.
-pub fn terms(state: &AccountState) -> String {
-    match state.overdraft() {
-        _ if state.is_closed() => "closed".to_owned(),
-        0 => String::new(),
-        some => format!("overdraft {}", state.asset.show_overdraft(some)),
-    }
 }
 
 /// Accounts that wait to be printed. The node sends a list at its own pace, which a pager would not keep up with.

@@ -8,7 +8,6 @@ pub mod get;
 pub mod linked;
 pub mod list;
 pub mod refund;
-pub mod shell;
 pub mod time_zone;
 pub mod totals;
 pub mod transaction;

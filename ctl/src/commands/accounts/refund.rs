@@ -26,7 +26,7 @@ Examples:
   bankctl refund capture-17 4.00 --step 1             # part of the second step
   bankctl refund top-up-9 --force                     # a chargeback of money that was spent"
 )]
-pub struct ReverseArgs {
+pub struct RefundArgs {
     /// The id of the original payment: a transfer, deposit, withdrawal, linked transfer, transaction or captured hold.
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     payment: String,
@@ -49,7 +49,7 @@ pub struct ReverseArgs {
     write: WriteArgs,
 }
 
-pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
+pub async fn run(context: &mut Context, args: RefundArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
     let amount = args.amount.get();
     let asset = args.asset.asset;

@@ -32,7 +32,7 @@ pub struct TimeZoneArgs {
 }
 
 pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: TimeZoneArgs) -> Result<(), Failure> {
-    context.answer(context.node.catch_up()).await?;
+    context.with_spinner(context.node.catch_up()).await?;
     let Some(zone) = zone else { return show(context).await };
     // The ledger would record a refusal that speaks of a reserved key.
     let level = context.node.settings_version().await?.level;
@@ -41,7 +41,7 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
         return Err(Failure::new(FailKind::Refused, UPGRADE_REQUIRED, message)
             .hint("upgrade every member, then run: bankctl upgrade finalize"));
     }
-    caveats::of_zone(&zone);
+    caveats::warn_about_zone(&zone);
     let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
     let operation = Operation::Put { key: TIME_ZONE_KEY.to_vec(), value: zone.into_bytes() };
     send(context, write, DateArg::default(), operation).await
@@ -50,9 +50,9 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
 async fn show(context: &Context) -> Result<(), Failure> {
     let calendar = context.node.calendar().await?;
     if let Some(zone) = calendar.time_zone() {
-        caveats::of_zone(zone);
+        caveats::warn_about_zone(zone);
     }
-    caveats::of_calendar(&calendar);
+    caveats::warn_about_calendar(&calendar);
     let today = calendar.today();
     context.out.result(json!({ "time_zone": calendar.time_zone(), "today": today.to_string() }), || {
         match calendar.time_zone() {

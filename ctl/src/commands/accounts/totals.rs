@@ -35,7 +35,7 @@ pub async fn totals(context: &mut Context, args: TotalsArgs) -> Result<(), Failu
     let (context, at) = context.for_balances(args.at.as_ref()).await?;
     let read = match at {
         Some(at) => context.node.local_totals(&prefix, Some(at), 0, progress("accounts")).await?,
-        None => context.answer(context.node.totals(&prefix, None, |_, _| {})).await?,
+        None => context.with_spinner(context.node.totals(&prefix, None, |_, _| {})).await?,
     };
     let columns = ["asset", "accounts", "positive", "negative"];
     let title = read.date.map(|day| format!("by value date, at the end of {day}:\n")).unwrap_or_default();

@@ -52,7 +52,7 @@ pub async fn run(context: &mut Context, mut args: TransactionArgs) -> Result<(),
         return Err(Failure::usage("bad_date", format!("the file's date is {own}, but --date is {flag}")));
     }
     args.write.meta.meta.extend(metadata.0);
-    let prepared = context.answer(context.node.transaction(&steps)).await.map_err(|failed| {
+    let prepared = context.with_spinner(context.node.transaction(&steps)).await.map_err(|failed| {
         let step = failed.step;
         let mut failure = submit::not_built(ApiError::from(failed));
         failure.culprit.step = step;

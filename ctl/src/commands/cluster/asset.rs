@@ -51,7 +51,7 @@ pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> 
             let asset = Asset::new(&code, decimals).map_err(|error| Failure::usage("bad_asset", error.to_string()))?;
             let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
             submit::send(context, write, DateArg::default(), Operation::Asset(asset)).await?;
-            caveats::of_asset(asset);
+            caveats::warn_about_asset(asset);
             Ok(())
         }
     }

@@ -29,7 +29,7 @@ pub struct LeadArgs {
 
 pub async fn run(context: &mut Context, args: LeadArgs) -> Result<(), Failure> {
     let LeadArgs { node } = args;
-    let term = context.answer(lead_when_ready(context, &node)).await?;
+    let term = context.with_spinner(lead_when_ready(context, &node)).await?;
     context.out.result(json!({ "leader": node, "term": term }), || format!("{node} leads, term {term}"));
     Ok(())
 }

@@ -60,7 +60,7 @@ pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure
     let node = &context.node;
     let (context, block) = match args.height {
         Choice::Height(height) => {
-            let block = context.answer(node.current(|| node.block(height))).await?;
+            let block = context.with_spinner(node.current(|| node.block(height))).await?;
             let context = if node.check_serving().await.is_ok() { context.clone() } else { context.stale().await? };
             (context, block)
         }

@@ -30,7 +30,8 @@ pub struct ShowArgs {
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let id = request_id(&args.id)?;
     let read = async {
-        let (details, calendar) = tokio::try_join!(context.answer(context.node.details(&id)), context.node.calendar())?;
+        let (details, calendar) =
+            tokio::try_join!(context.with_spinner(context.node.details(&id)), context.node.calendar())?;
         context.node.show_with_progress(details, progress("blocks")).await.map(|shown| (shown, calendar))
     };
     let (context, ((shown, since), calendar)) = context.look_up(read).await?;

@@ -30,7 +30,7 @@ pub struct CheckpointArgs {
 
 pub async fn run(context: &mut Context, args: CheckpointArgs) -> Result<(), Failure> {
     let size_min = args.min_height.map_or(0, |height| height.saturating_add(1));
-    let (checkpoint, is_current) = context.answer(context.node.current_checkpoint(size_min)).await?;
+    let (checkpoint, is_current) = context.with_spinner(context.node.current_checkpoint(size_min)).await?;
     let context = if is_current { context.clone() } else { context.stale().await? };
     let body = CheckpointBody::from(&checkpoint);
     context.out.file(&body, &body.note);

@@ -48,7 +48,8 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
         };
         return Err(ask_about_identity(&context.node, &old.head, new, keys.as_ref(), failure).await);
     }
-    let freshness = if args.new.is_none() { Some(context.answer(context.node.try_catch_up()).await) } else { None };
+    let freshness =
+        if args.new.is_none() { Some(context.with_spinner(context.node.try_catch_up()).await) } else { None };
     let new = match &args.new {
         None => newest_after(&context.node, &old.head).await?,
         Some(path) => {

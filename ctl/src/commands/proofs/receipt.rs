@@ -43,7 +43,7 @@ pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure
     let node = &context.node;
     let id = request_id(&args.id)?;
     let account = args.account.as_deref().map(account).transpose()?;
-    let found = context.answer(node.look_up(&id)).await?;
+    let found = context.with_spinner(node.look_up(&id)).await?;
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;
     let receipt = node.receipt_for(&found, account.as_ref(), head).await?;
     if receipt.account().is_some() && args.request_out.is_some() {

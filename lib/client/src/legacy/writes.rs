@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftbank_api::causes::THIS_NODE;
 use raftbank_api::{
     ApiError, ExecutedReply, FactsQuery, FailKind, HELD_ROWS_MAX, HeldRow, NodeReply, NodeRequest, RefusalCause,
     UNSUPPORTED, WriteOutcome, codes,
@@ -148,7 +149,7 @@ impl NodeClient {
         let holds = self.holds_by_id(operation.holds_behind()).await?;
         // After a failover, a node that is behind would have an earlier amount.
         if is_recorded && operation.ended_hold_of_single_verb().is_some() && holds.values().any(Pending::is_open) {
-            return Err(ApiError::new(FailKind::NotExecuted, "lagging", "this node is behind"));
+            return Err(ApiError::new(FailKind::NotExecuted, "lagging", format!("{THIS_NODE} is behind")));
         }
         reply.holds = holds.iter().map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() }).collect();
         reply.warnings = self.read_warnings(request, &holds).await?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use raftbank_api::causes::NO_RELAY;
 use raftbank_api::settings::SETTING_EXISTS;
 use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
 use raftbank_wire::client::{ClientError, Connection};
@@ -492,10 +493,10 @@ fn unreachable<Q: Question>(error: &ClientError) -> ApiError {
         ClientError::Refused { message, .. } => ApiError::new(FailKind::NotExecuted, "turned_away", message.clone()),
         error => {
             let who = match Q::DAEMON {
-                Daemon::Node => "no node is reachable",
-                Daemon::Relay => "no relay is reachable",
+                Daemon::Node => "no node",
+                Daemon::Relay => NO_RELAY,
             };
-            ApiError::new(FailKind::NotExecuted, "unreachable", format!("{who}: {error}"))
+            ApiError::new(FailKind::NotExecuted, "unreachable", format!("{who} is reachable: {error}"))
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::slice;
 
+use raftbank_api::causes::{HAS_NO_STEP, NAME_ITS_STEP};
 use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{
     Account, Asset, Assets, Leg, Money, Operation, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step,
@@ -388,7 +389,8 @@ impl Builder<'_> {
     ) -> Result<Option<Money>, ApiError> {
         if let Some(&asset) = self.placed.get(payment) {
             let Some(step @ 1..) = step else { return self.read(amount, stated, asset) };
-            let message = format!("{payment}: the payment has no step {step} that can be refunded; steps count from 0");
+            let message =
+                format!("{payment}: the payment {HAS_NO_STEP} {step} that can be refunded; steps count from 0");
             return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
         }
         let target = RefundTarget { payment: payment.clone(), step };
@@ -408,8 +410,8 @@ impl Builder<'_> {
         }
         let why = match (amount, &self.built.refund) {
             (None, _) => return Ok(None),
-            (_, Some(_)) => "to refund part of a linked transfer, name its step; otherwise omit the amount".to_owned(),
-            (_, None) => format!("{payment} moved money several times, so a partial refund must name its step"),
+            (_, Some(_)) => format!("to refund part of a linked transfer, {NAME_ITS_STEP}; otherwise omit the amount"),
+            (_, None) => format!("{payment} moved money several times, so a partial refund must {NAME_ITS_STEP}"),
         };
         Err(usage_error("bad_amount", why))
     }

@@ -107,8 +107,9 @@ impl NodeClient {
         let request = Request::new(unused, operation.clone()).ok()?.encode();
         let dry_run = NodeRequest::ExecuteDryRun { request, by: String::new(), height_min: 0, is_remainder: false };
         let NodeReply::Executed(reply) = self.ask(dry_run).await.ok()? else { return None };
-        reply
-            .detail
-            .filter(|_| matches!(&reply.written.outcome, WriteOutcome::Refused { code: now, .. } if now == code))
+        match &reply.written.outcome {
+            WriteOutcome::Refused { code: now, .. } if now == code => reply.detail,
+            _ => None,
+        }
     }
 }

@@ -48,7 +48,7 @@ pub async fn run(
     let mut priced = Priced::new(file, &context.node).await?;
     // Payments go on even if this program does not know the ledger's zone, and each row reports its own failure.
     if let Ok(calendar) = context.node.calendar().await {
-        crate::caveats::of_calendar(&calendar);
+        crate::caveats::warn_about_calendar(&calendar);
     }
     priced.ambiguities.confirm(path, args.dry_run)?;
     if !args.allows(Allow::RepaddedIds) {

@@ -25,7 +25,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation) -> Result<(), Failure> {
     super::destination::check(dir)?;
     let node = &context.node;
-    let (height, checkpoint) = context.answer(target(node, local)).await?;
+    let (height, checkpoint) = context.with_spinner(target(node, local)).await?;
     let reserve = super::destination::reserve_bytes(context, dir).await?;
     let mut writer = rotation.open(node, dir, Hash(node.status().await?.cluster_id), height, reserve).await?;
     writer.keep_free(reserve);

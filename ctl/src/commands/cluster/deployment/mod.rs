@@ -14,8 +14,7 @@ mod systemd;
 
 use clap::{Args, Subcommand};
 
-pub use self::install::unfinished;
-pub use self::recover::unfinished_recovery;
+pub use self::install::unfinished as unfinished_installation;
 pub use self::relays::STOP_RELAY;
 pub use self::relays::members::before_removal;
 use crate::context::Context;

@@ -79,7 +79,7 @@ pub fn run(out: Out, args: &NewArgs) -> Result<(), Failure> {
     // The keys are public. A file system without modes may refuse this.
     let _ = fs::set_permissions(&keys_path, Permissions::from_mode(0o644));
 
-    caveats::of_ledger(&args.assets, args.time_zone.as_deref());
+    caveats::warn_about_ledger(&args.assets, args.time_zone.as_deref());
     for warning in &warnings(args) {
         note(&format!("warning: {warning}"));
     }

@@ -1,10 +1,10 @@
 //! The age of the last backup that was taken through this node, and of its last verification.
 
-use raftbank_api::{BackupVerification, Finding, MaintenanceReply, StorageReply};
+use raftbank_api::{BackupVerification, Finding, MaintenanceReply};
 use raftbank_client::NodeClient;
 
-use super::scrub::age;
 use super::view::HostView;
+use crate::output::maintenance::{age, last_backup};
 
 const CHECK: &str = "data.backup";
 /// A day, and time for a daily backup to finish. The alert uses the same figure.
@@ -24,7 +24,7 @@ pub async fn schedule(view: &HostView) -> MaintenanceReply {
 /// One node's backups serve the whole cluster, so having none here is only a note.
 pub fn check(view: &HostView, schedule: &MaintenanceReply, now_ms: u64) -> Option<Finding> {
     let storage = view.storage.as_ref()?.as_ref().ok()?;
-    let message = describe(storage, now_ms);
+    let message = last_backup(storage, now_ms);
     Some(match storage.last_backup {
         None => Finding::note(
             CHECK,
@@ -70,14 +70,6 @@ fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> O
         Some(true) => Finding::ok(check, format!("the backup was verified {ago} ago")),
         None => Finding::note(check, "the backup has not been verified yet"),
     })
-}
-
-/// As in `finished 3 h ago, up to block 120`.
-pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
-    storage.last_backup.map_or_else(
-        || "none through this node".to_owned(),
-        |last| format!("finished {} ago, up to block {}", age(last.finished_ms, now_ms), last.height),
-    )
 }
 
 #[cfg(test)]

@@ -10,17 +10,6 @@ use raftbank_api::{Finding, Level};
 use crate::local::space::disk_usage;
 use crate::output::describe::bytes;
 
-/// raftbank-backup.service points this at its `BACKUP_DIR`.
-const LINK: &str = "/var/cache/raftbank-backup/directory";
-const DEFAULT_DIR: &str = "/var/backups/raftbank";
-
-/// The timer's directory, and the default one, which keeps its backups when the setting changes.
-pub fn directories() -> Vec<PathBuf> {
-    let mut dirs: Vec<_> = [LINK, DEFAULT_DIR].into_iter().flat_map(fs::canonicalize).collect();
-    dirs.dedup();
-    dirs
-}
-
 /// Adds the backups in `dirs` to a finding about a lack of space, if they are on the file system of `data_dir`. It
 /// spends at most `limit` on measuring each directory.
 pub fn explain(finding: &mut Finding, data_dir: &Path, dirs: &[PathBuf], limit: Duration) {

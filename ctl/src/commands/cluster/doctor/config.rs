@@ -8,6 +8,7 @@ use raftbank_api::causes;
 use super::view::HostView;
 use crate::local::command::{self, ProcessOutput};
 use crate::local::files::{FileError, GenesisFile};
+use crate::local::recovery::unfinished_recovery;
 use crate::local::restore;
 
 /// The limit on a daemon's output.
@@ -112,11 +113,11 @@ async fn validated(
 /// Reports a `cluster install` or `recover` that was interrupted, and may have left the gateway or the backups off.
 pub fn installation(view: &HostView) -> Vec<Finding> {
     let Some(etc) = view.paths.config.as_deref().and_then(Path::parent) else { return Vec::new() };
-    if let Some(remedy) = crate::commands::cluster::deployment::unfinished_recovery(etc) {
+    if let Some(remedy) = unfinished_recovery(etc) {
         let message = "bankctl cluster recover has not finished on this machine";
         return vec![Finding::problem("config.install", message, remedy)];
     }
-    let Some(record) = crate::commands::cluster::deployment::unfinished(etc) else { return Vec::new() };
+    let Some(record) = crate::commands::cluster::deployment::unfinished_installation(etc) else { return Vec::new() };
     let remedy = match view.data_dir().and_then(|dir| restore::unfinished(etc, dir)) {
         Some(why) => why.next.join("; "),
         None => {

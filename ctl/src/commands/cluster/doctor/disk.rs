@@ -9,6 +9,7 @@ use raftbank_api::{FREE_BYTES_WARNING, Finding, FolderFigures, START_SPARE_BYTES
 use super::backup_space;
 use super::view::HostView;
 use crate::local::files;
+use crate::local::space::backup_directories;
 use crate::output::describe::bytes;
 
 const MAKE_ROOM: &str = "free up space or move to a larger disk (runbook.md, Larger disk)";
@@ -29,7 +30,7 @@ pub fn check(view: &HostView) -> Vec<Finding> {
     findings.push(kind(existing));
     findings.extend(mount(existing));
     if let Some(mut finding) = space(view, existing) {
-        backup_space::explain(&mut finding, existing, &backup_space::directories(), view.limit / 6);
+        backup_space::explain(&mut finding, existing, &backup_directories(), view.limit / 6);
         findings.push(finding);
     }
     findings

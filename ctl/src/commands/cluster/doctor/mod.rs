@@ -31,9 +31,9 @@ use raftbank_client::bodies::FindingBody;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
-pub use self::backup_space::directories as backup_directories;
 pub use self::view::{ConfigArgs, HostView};
 use crate::context::Context;
+use crate::dev_advice;
 use crate::failure::Failure;
 use crate::local::diagnosis::CHECK_DISK;
 use crate::local::{in_time, restore};
@@ -69,7 +69,7 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
     let view = HostView::gather(context, &args.config, limit).await;
     let socket = view.paths.socket.clone();
     let mut findings = examine(Arc::new(view)).await;
-    crate::commands::development::dev::advice::adapt(&mut findings, &socket);
+    dev_advice::adapt(&mut findings, &socket);
     context.out.result(as_json(&findings), || as_text(&findings, context.out));
     if has_problem(&findings) { Err(Failure::printed(FailKind::Internal)) } else { Ok(()) }
 }

@@ -41,9 +41,12 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
 
 async fn probe(mut dialer: Dialer, address: String, is_connected: bool, limit: Duration) -> Vec<Finding> {
     let begun = Instant::now();
-    let unresolved = |check, message: String| match is_connected {
-        true => vec![Finding::warning(LOOKUP, message, CHECK_NAME)],
-        false => vec![Finding::problem(check, message, CHECK_NAME)],
+    let unresolved = |check, message: String| {
+        if is_connected {
+            vec![Finding::warning(LOOKUP, message, CHECK_NAME)]
+        } else {
+            vec![Finding::problem(check, message, CHECK_NAME)]
+        }
     };
     let slow = format!("the name lookup of {address} is slow");
     match timeout_at(begun + limit, dialer.resolve()).await {

@@ -85,9 +85,10 @@ fn refused(view: &HostView) -> Vec<Finding> {
         let is_removed = node.refused.code == codes::NOT_A_MEMBER
             && RelayProblem::of(&node.refused.message).is_none()
             && members.iter().all(|member| member.id != node.node);
-        match is_removed {
-            true => Finding::note(check, format!("{message}. Stop {} if it still runs", node.node)),
-            false => Finding::problem(check, message, remedy(&node.refused.message)),
+        if is_removed {
+            Finding::note(check, format!("{message}. Stop {} if it still runs", node.node))
+        } else {
+            Finding::problem(check, message, remedy(&node.refused.message))
         }
     };
     let connected = |id: &str| diagnosis.status.members.iter().any(|member| member.id == id && member.connected);
@@ -100,15 +101,16 @@ fn faults(view: &HostView) -> Option<Finding> {
     let check = "relay.faults";
     let status = &view.relay_diagnosis.as_ref().ok()?.status;
     let connected = status.members.iter().filter(|member| member.connected).count();
-    Some(match status.faults {
-        true => Finding::warning(
+    Some(if status.faults {
+        Finding::warning(
             check,
             "fault injection is active on the relay (a partition, cut link, delay or message loss)",
             "bankctl partition heal; bankctl link clear",
-        ),
-        false => Finding::ok(
+        )
+    } else {
+        Finding::ok(
             check,
             format!("{connected} of {} connected, no injected faults", counted(status.members.len(), "member")),
-        ),
+        )
     })
 }

@@ -1,9 +1,9 @@
 //! The scrub. A start does not read sealed files, so only a recent scrub shows that they are intact.
 
-use raftbank_api::{Finding, StorageReply, UNSUPPORTED};
+use raftbank_api::{Finding, UNSUPPORTED};
 
 use super::view::HostView;
-use crate::output::describe::bytes;
+use crate::output::maintenance::last_scrub;
 
 const CHECK: &str = "data.scrub";
 /// Added to two intervals, so that a short interval does not make every running scrub overdue.
@@ -18,7 +18,7 @@ pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
         Err(error) => return Some(Finding::note(CHECK, format!("cannot query the last scrub: {}", error.message))),
     };
     let age_ms = storage.last_scrub.map_or(uptime_ms, |last| now_ms.saturating_sub(last.finished_ms));
-    let message = describe(storage, now_ms);
+    let message = last_scrub(storage, now_ms);
     Some(if age_ms > storage.scrub_interval_ms.saturating_mul(2).saturating_add(GRACE_MS) {
         let remedy = "let the node run until the scrub finishes; if it is too slow, raise storage.scrub_mib_per_s";
         Finding::warning(CHECK, format!("the scrub is overdue: {message}"), remedy)
@@ -30,29 +30,4 @@ pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     } else {
         Finding::note(CHECK, format!("scrub {message}"))
     })
-}
-
-/// As in `finished 3 h ago, 2.1 GiB read`. Damaged ranges have findings of their own.
-pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
-    let last = storage.last_scrub.map_or_else(
-        || "not finished yet".to_owned(),
-        |last| {
-            let age = age(last.finished_ms, now_ms);
-            let snapshots = if last.corrupt_snapshots > 0 { format!(", {}", last.verdict()) } else { String::new() };
-            format!("finished {age} ago, {} read{snapshots}", bytes(last.bytes))
-        },
-    );
-    match storage.scrubbing_bytes {
-        Some(read) => format!("{last}; running now, {} read so far", bytes(read)),
-        None => last,
-    }
-}
-
-/// The time since a moment, as in `3 h`.
-pub fn age(then_ms: u64, now_ms: u64) -> String {
-    match now_ms.saturating_sub(then_ms) / 1_000 {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds @ 120..7_200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3_600),
-    }
 }

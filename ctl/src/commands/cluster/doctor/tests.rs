@@ -17,6 +17,7 @@ use crate::local::diagnosis::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
 use crate::local::paths::NodePaths;
 use crate::local::users::CurrentUser;
+use crate::output::maintenance;
 use crate::output::{Format, Out};
 
 fn view(dir: &Path) -> HostView {
@@ -218,8 +219,8 @@ fn scrub_is_overdue_after_two_intervals_and_an_hour() {
 
     let running = StorageReply { scrubbing_bytes: Some(2 << 20), ..aged(Some(3 * HOUR_MS)) };
     let text = "finished 3 h ago, 5 MiB read; running now, 2 MiB read so far";
-    assert_eq!(scrub::describe(&running, NOW_MS), text);
-    assert!(scrub::describe(&aged(Some(0)), NOW_MS - 1).starts_with("finished 0 s ago"), "the clock went back");
+    assert_eq!(maintenance::last_scrub(&running, NOW_MS), text);
+    assert!(maintenance::last_scrub(&aged(Some(0)), NOW_MS - 1).starts_with("finished 0 s ago"), "the clock went back");
 
     assert_eq!(check(Err(ApiError::new(FailKind::Usage, UNSUPPORTED, "too old")), 0), None);
     assert_eq!(check(Err(ApiError::new(FailKind::Internal, "disk", "EIO")), 0).unwrap().level, Level::Note);

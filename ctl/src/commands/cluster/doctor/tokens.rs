@@ -68,9 +68,12 @@ fn commands_to_repeat(revoked_here: &BTreeMap<String, String>, settings: &[Setti
         others.any(|(_, record)| String::from_utf8_lossy(record).contains(hash))
     };
     let pending = revoked_here.iter().filter(|(hash, _)| live.contains_key(hash.as_str())).take(PENDING_LISTED_MAX);
-    let command = |(hash, name): (&String, &String)| match is_replaced(hash) {
-        true => (name.clone(), format!("raftbank-httpd token renew {} --end-old", visible(name))),
-        false => (name.clone(), format!("raftbank-httpd token revoke {}", visible(name))),
+    let command = |(hash, name): (&String, &String)| {
+        if is_replaced(hash) {
+            (name.clone(), format!("raftbank-httpd token renew {} --end-old", visible(name)))
+        } else {
+            (name.clone(), format!("raftbank-httpd token revoke {}", visible(name)))
+        }
     };
     pending.map(command).collect()
 }

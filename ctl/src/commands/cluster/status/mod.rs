@@ -16,12 +16,13 @@ use raftbank_frontend::words::counted;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
-use super::doctor::{backup, scrub};
 use crate::context::Context;
+use crate::dev_advice;
 use crate::failure::Failure;
 use crate::local::diagnosis;
 use crate::output::describe::bytes;
 use crate::output::fit::{Window, wrapped};
+use crate::output::maintenance::{last_backup, last_scrub};
 use crate::output::{Out, table};
 use crate::survey::{self, Survey};
 
@@ -59,7 +60,7 @@ pub async fn run(context: &mut Context, args: StatusArgs) -> Result<(), Failure>
     if args.watch {
         return watch::run(context).await;
     }
-    let report = context.answer(Report::read(context, args.check)).await?;
+    let report = context.with_spinner(Report::read(context, args.check)).await?;
     context.say_served_by(&report.survey.clients[0].socket().await);
     report.print(context.out);
     if args.check && report.survey.verdict.availability != Availability::Available {
@@ -82,7 +83,7 @@ impl Report {
         }
         for (node, client) in survey.nodes.iter_mut().zip(&survey.clients) {
             survey.verdict.clarify(&node.status.node, &mut node.status.findings);
-            crate::commands::development::dev::advice::adapt(&mut node.status.findings, &client.socket().await);
+            dev_advice::adapt(&mut node.status.findings, &client.socket().await);
         }
         let storage = survey.clients[0].within(context.timeout.min(STORAGE_WAIT)).storage().await.ok();
         Ok(Self { survey, storage })
@@ -278,8 +279,8 @@ fn details(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, 
     ]);
     if let Some(storage) = storage {
         lines.push(format!("storage  log {}, index {}", bytes(storage.log_bytes), bytes(storage.index_bytes)));
-        lines.push(format!("scrub    {}", scrub::describe(storage, now_ms())));
-        lines.push(format!("backup   {}", backup::describe(storage, now_ms())));
+        lines.push(format!("scrub    {}", last_scrub(storage, now_ms())));
+        lines.push(format!("backup   {}", last_backup(storage, now_ms())));
     }
     if status.pending > 0 {
         lines.push(format!("pending  {}", counted(status.pending, "request")));

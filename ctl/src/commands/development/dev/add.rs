@@ -131,6 +131,6 @@ async fn start(dir: &Path, node: &str) -> Result<(), Failure> {
     match control::ask(dir, &format!("start {node}")).await {
         Ok(Reply::Done | Reply::AlreadyRunning(_)) => Ok(()),
         Ok(Reply::Failed(message)) => Err(Failure::usage("dev", message)),
-        Ok(Reply::Empty) | Err(_) => Err(Failure::usage("dev", "")),
+        Ok(Reply::Empty) | Err(_) => Err(Failure::usage("dev", format!("`bankctl dev up` did not start {node}"))),
     }
 }

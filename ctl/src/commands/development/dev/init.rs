@@ -20,7 +20,7 @@ pub async fn run(context: &Context, dir: &Path, options: Options) -> Result<(), 
     let options = Options { is_manual: true, ..options };
     let (layout, http) = Cluster::prepare(dir, &options).await?;
     layout.write_cluster_file(&BTreeMap::new(), http.as_ref().map(|http| http.entry(None)))?;
-    caveats::of_ledger(&options.genesis.assets, options.genesis.time_zone.as_deref());
+    caveats::warn_about_ledger(&options.genesis.assets, options.genesis.time_zone.as_deref());
 
     let mut processes: Vec<_> = layout.relays().into_iter().map(|name| ("raftbank-relayd", name)).collect();
     processes.extend(layout.nodes.iter().map(|name| ("raftbankd", name.clone())));

@@ -1,7 +1,6 @@
 //! `bankctl dev`: runs a whole cluster on this machine without root, one process per daemon.
 
 mod add;
-pub mod advice;
 mod args;
 mod cluster;
 mod control;
@@ -77,7 +76,7 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
     let has_own_token = options.token.is_some();
     let genesis = options.genesis.clone();
     let cluster = Cluster::start(dir, options).await?;
-    caveats::of_ledger(&genesis.assets, genesis.time_zone.as_deref());
+    caveats::warn_about_ledger(&genesis.assets, genesis.time_zone.as_deref());
     let layout = cluster.layout();
     note(&format!(
         "running a cluster of {} in {}; press Ctrl-C to stop it",

@@ -151,9 +151,9 @@ mod tests {
 
     fn open(path: &Path) -> Result<WitnessState, crate::failure::Failure> {
         let opened = WitnessState::open(path, None).map(|(_, state)| state);
-// A process that another test has just forked may still hold the lock, so the next call gets a new file.
-fs::remove_file(format!("{}.lock", path.display())).expect("the lock file");
-opened
+        // A process that another test has just forked may still hold the lock, so the next call gets a new file.
+        fs::remove_file(format!("{}.lock", path.display())).expect("the lock file");
+        opened
     }
 
     #[test]

@@ -7,9 +7,9 @@ use raftbank_api::survivor::LogEnd;
 use raftbank_backup::{Backup, End, backups};
 
 use super::comparison::{Condition, Place, Source};
-use crate::commands::cluster::doctor::backup_directories;
 use crate::failure::Failure;
 use crate::files;
+use crate::local::space::backup_directories;
 
 /// The backups in the named directories and in the timer's. A mistyped directory is an error.
 pub fn find<'a>(named: impl Iterator<Item = &'a PathBuf>) -> Result<Vec<Source>, Failure> {

@@ -18,8 +18,7 @@ use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
 use crate::commands::cluster::deployment::config::ETC;
 use crate::failure::Failure;
 use crate::local::files::{self, FileError};
-
-const FILE_NAME: &str = "unfinished-recovery";
+use crate::local::recovery::JOURNAL_FILE;
 
 /// Only root can read it, because a bundle holds a private key. It has no `Debug` for the same reason.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -79,7 +78,7 @@ impl Journal {
     }
 
     fn read_in(etc: &Path) -> Result<Option<Self>, String> {
-        let path = etc.join(FILE_NAME);
+        let path = etc.join(JOURNAL_FILE);
         match files::text(&path) {
             Ok(text) => serde_json::from_str(&text).map_err(|_| format!("{} is damaged", path.display())),
             Err(FileError::Missing(_)) => Ok(None),
@@ -89,13 +88,13 @@ impl Journal {
 
     /// Returns once the journal is durable.
     pub fn write(&self) -> Result<(), Failure> {
-        let path = Path::new(ETC).join(FILE_NAME);
+        let path = Path::new(ETC).join(JOURNAL_FILE);
         let text = serde_json::to_vec(self).map_err(|error| unwritable(&path, &error.into()))?;
         replace_private(&path, &text, Owner::Writer).map_err(|error| unwritable(&path, &error))
     }
 
     pub fn remove() -> Result<(), Failure> {
-        let path = Path::new(ETC).join(FILE_NAME);
+        let path = Path::new(ETC).join(JOURNAL_FILE);
         match std::fs::remove_file(&path).and_then(|()| sync_dir(Path::new(ETC))) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(unwritable(&path, &error)),
             _ => Ok(()),
@@ -120,20 +119,6 @@ impl Journal {
             }
         }
     }
-}
-
-/// Returns the remedy if a recovery on this machine has not finished.
-pub fn unfinished_recovery(etc: &Path) -> Option<String> {
-    let path = etc.join(FILE_NAME);
-    if !path.exists() {
-        return None;
-    }
-    let command = Journal::read_in(etc).ok().flatten().map(|journal| journal.command);
-    Some(format!(
-        "unless it is still running, run as root: {}. If you have given it up or finished it by hand: rm {}",
-        command.as_deref().unwrap_or("bankctl cluster recover, with the same options"),
-        path.display()
-    ))
 }
 
 #[cfg(test)]

@@ -21,7 +21,6 @@ use raftbank_api::FailKind;
 
 use self::comparison::Origin;
 use self::journal::Journal;
-pub use self::journal::unfinished_recovery;
 use self::local_node::{LocalNode, NodeState};
 use self::members::Members;
 use super::address::Placement;

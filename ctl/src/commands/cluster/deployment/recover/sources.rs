@@ -7,9 +7,10 @@ use raftbank_api::survivor::SurvivorReport;
 
 use super::comparison::{Comparison, Condition, OldCluster, Place, Source};
 use super::local_node::{LocalNode, NodeState};
-use super::{RecoverArgs, backups, unfinished_recovery};
+use super::{RecoverArgs, backups};
 use crate::commands::cluster::deployment::config::ETC;
 use crate::failure::Failure;
+use crate::local::recovery::unfinished_recovery;
 
 const USE_ANOTHER: &str = "run this command on another member, or recover from a backup with --from-backup DIR";
 

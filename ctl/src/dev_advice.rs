@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use raftbank_api::{Finding, Level, causes, codes, injected};
 
-use super::layout;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::diagnosis;
 use crate::local::paths::{CONTROL_SOCKET, NodePaths};
+use crate::local::{dev_cluster, diagnosis};
 
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(250);
 
@@ -20,7 +19,7 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
         dir,
         socket,
         is_supervised: dir.join(CONTROL_SOCKET).exists(),
-        stopped: layout::stopped_processes(dir),
+        stopped: dev_cluster::stopped_processes(dir),
         has_faults: findings.iter().any(|finding| finding.check == injected::CHECK && finding.level > Level::Ok),
     };
     for finding in findings {
@@ -75,7 +74,7 @@ impl DevCluster<'_> {
         for name in &self.stopped {
             // A stopped node that is not among the missing members has been removed.
             let is_removed = finding.check == "cluster.majority"
-                && !name.starts_with(layout::RELAY)
+                && !name.starts_with(dev_cluster::RELAY)
                 && !causes::lists_as_missing(finding, name);
             if !is_removed {
                 let socket = self.dir.join(format!("{name}.sock"));
@@ -104,7 +103,7 @@ pub async fn adapt_failure(failure: &mut Failure, context: &Context) {
 }
 
 fn cluster_dir(socket: &Path) -> Option<&Path> {
-    socket.parent().filter(|dir| !layout::nodes_of(dir).is_empty())
+    socket.parent().filter(|dir| !dev_cluster::nodes_of(dir).is_empty())
 }
 
 #[cfg(test)]

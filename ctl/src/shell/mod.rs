@@ -164,7 +164,7 @@ impl Shell {
 
     /// Waits for the oldest command, and prints its result.
     async fn print_next(&mut self, context: &Context) {
-        let printed = context.answer(oldest_output(&mut self.in_flight)).await;
+        let printed = context.with_spinner(oldest_output(&mut self.in_flight)).await;
         self.show(printed, context);
     }
 
