@@ -18,7 +18,7 @@ mod prompt;
 #[cfg(test)]
 mod properties;
 mod shell;
-pub mod submit;
+mod submit;
 mod survey;
 mod typed;
 
@@ -60,6 +60,7 @@ pub fn run() -> u8 {
         }
     };
     let done = runtime.block_on(async {
+        // Beside a development cluster, a write may be about to reach the installed ledger by mistake.
         cli::two_ledgers::confirm(&args).await?;
         if args.question.is_some_and(|question| prompt::is_declined(question, false)) {
             return Err(prompt::cancelled());

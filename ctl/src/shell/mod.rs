@@ -50,7 +50,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     if shell.input.is_interactive() {
         note("raftbank shell; type help for commands, exit to quit");
     }
-    // One object per command, so that a program can tell where a response ends.
+    // JSON Lines become one object per command, so that a program can tell where a response ends.
     if context.out.is_json() {
         context.out.format = Format::Json;
     }
@@ -58,10 +58,15 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         match shell.next(context).await {
             // Stop once standard output is closed: the outcomes of further payments would be lost.
             _ if reader_has_gone() => break Ok(()),
-            Some(Ok(text)) if shell.execute(context, &text).await => {}
+            Some(Ok(text)) => {
+                let goes_on = shell.execute(context, &text).await;
+                if !goes_on {
+                    break Ok(());
+                }
+            }
             Some(Err(failure)) if failure.kind == FailKind::Usage => shell.reject("", context.out, failure),
             Some(Err(failure)) => break Err(failure),
-            _ => break Ok(()),
+            None => break Ok(()),
         }
     };
     shell.wait_for(context, |_| true).await;
@@ -119,8 +124,10 @@ impl CommandEffect {
         }
     }
 
-    /// Returns true if both commands have the same results in either order.
-    fn commutes_with(&self, other: &Self) -> bool {
+    /// Whether both commands may be in flight together. A payment waits only for one that it could depend on: one that
+    /// funds its payer, or spends from its payee. Payments from the same account do overlap, so that a script can pay
+    /// out quickly. If the funds do not cover them all, the ledger refuses whichever arrives last.
+    fn may_overlap(&self, other: &Self) -> bool {
         let feeds = |to: &Option<String>, from: &Option<String>| to.is_some() && to == from;
         match (self, other) {
             (Self::Local, _) | (_, Self::Local) | (Self::Query, Self::Query) => true,
@@ -267,7 +274,7 @@ impl Shell {
             }
             return true;
         };
-        self.wait_for(&context, |before| !effect.commutes_with(before)).await;
+        self.wait_for(&context, |before| !effect.may_overlap(before)).await;
         self.begin(text, effect, async move {
             if let Err(failure) = cli::dispatch(&mut context, command).await {
                 out.failure(&failure);
@@ -325,8 +332,9 @@ impl Shell {
         let takes_account = ["balance", "transfer", "deposit", "credit", "withdraw", "debit"].contains(&words[0]);
         // With its unquoted memo, `withdraw 10 --memo order 17` would otherwise take 17 from an account named 10.
         let is_option = |word: &str| ["--memo", "--id", "--date", "--meta", "--dry-run"].contains(&word);
-        let is_short = match words[..] {
+        let omits_account = match words[..] {
             ["deposit" | "credit" | "withdraw" | "debit", _, next, ..] => is_option(next),
+            // As in `transfer bob 5 --memo rent`. In a complete transfer, the payee stands where that 5 does.
             ["transfer", _, amount, next, ..] if self.account.is_some() => {
                 is_option(next) && amount.chars().all(|c| c.is_ascii_digit() || c == '.')
             }
@@ -336,7 +344,7 @@ impl Shell {
             let message = "no account selected; give all arguments first, or select an account with: use ACCOUNT";
             LineError::Usage(Failure::usage("usage", message))
         };
-        if is_short {
+        if omits_account {
             words.insert(1, self.account.as_deref().ok_or_else(unselected)?);
         }
         words.insert(0, "bankctl");
@@ -426,22 +434,22 @@ mod tests {
 
     #[test]
     fn only_independent_commands_are_pipelined() {
-        let commute = |first, second| {
+        let overlap = |first, second| {
             let first = effect(first).expect(first);
             let second = effect(second).expect(second);
-            assert_eq!(first.commutes_with(&second), second.commutes_with(&first));
-            second.commutes_with(&first)
+            assert_eq!(first.may_overlap(&second), second.may_overlap(&first));
+            second.may_overlap(&first)
         };
-        assert!(commute("transfer a b 1", "transfer a b 1"));
-        assert!(commute("transfer a b 1", "transfer c b 1"));
-        assert!(commute("credit a 1", "credit a 1"));
-        assert!(commute("debit a 1", "credit b 1"));
-        assert!(commute("balance a", "accounts"));
-        assert!(!commute("credit a 1", "debit a 1"), "the deposit must come first");
-        assert!(!commute("deposit a 1", "hold a b 1"));
-        assert!(!commute("hold a b 1", "balance a"));
-        assert!(!commute("transfer a b 1", "transfer b c 1"));
-        assert!(!commute("transfer a b 1", "balance c"));
+        assert!(overlap("transfer a b 1", "transfer a b 1"));
+        assert!(overlap("transfer a b 1", "transfer c b 1"));
+        assert!(overlap("credit a 1", "credit a 1"));
+        assert!(overlap("debit a 1", "credit b 1"));
+        assert!(overlap("balance a", "accounts"));
+        assert!(!overlap("credit a 1", "debit a 1"), "the deposit must come first");
+        assert!(!overlap("deposit a 1", "hold a b 1"));
+        assert!(!overlap("hold a b 1", "balance a"));
+        assert!(!overlap("transfer a b 1", "transfer b c 1"));
+        assert!(!overlap("transfer a b 1", "balance c"));
         for line in ["open a", "transfer --batch f", "balance a --at 1", "status", "partition heal", "put k v"] {
             assert_eq!(effect(line), None, "{line}");
         }

@@ -17,8 +17,8 @@ use crate::{SOFTWARE, executor};
 /// A relay's words are untrusted, and are truncated to this many bytes.
 const NAME_BYTES_MAX: usize = 64;
 
-/// Fails if a relay knows that the member has run. Relays that cannot be asked are no obstacle, because a new cluster
-/// has none yet.
+/// Fails if a relay reports a running member that has met this one. Relays that cannot be asked are no obstacle,
+/// because a new cluster has none yet.
 pub fn check(
     config: &Config,
     join: Option<&Join>,
@@ -30,6 +30,7 @@ pub fn check(
     if SledStore::meta(&config.node.data_dir).is_ok() {
         return Ok(());
     }
+    // The relays need not be configured yet. If they are wrong, the first start says so.
     let Ok((addresses, secret)) = relays::resolve(config, join) else { return Ok(()) };
     let Some(public) = encryption_key(&node_key::public(key).0) else { return Ok(()) };
     let node = &config.node.id;

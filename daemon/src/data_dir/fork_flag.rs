@@ -13,7 +13,7 @@ const FILE_NAME: &str = "forked";
 /// The rest of a longer file is ignored.
 const BYTES_MAX: u64 = 4_096;
 
-/// Returns the stored fork. The file counts whatever it contains.
+/// Returns the stored fork. Even a damaged file means that there is a fork, whose details are then unknown.
 pub fn read(data_dir: &Path) -> Result<Option<Fork>, Failure> {
     let path = data_dir.join(FILE_NAME);
     let bytes = match read_prefix(&path, BYTES_MAX) {

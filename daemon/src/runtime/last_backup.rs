@@ -58,7 +58,7 @@ pub fn read_verification(data_dir: &Path) -> Option<BackupVerification> {
     Some(BackupVerification { time_ms, passed })
 }
 
-/// Records a verification that has just ended.
+/// Records the outcome of a verification that has just ended, or with `None` that the first one is due.
 pub fn write_verification(data_dir: &Path, passed: Option<bool>) -> io::Result<()> {
     write_record(&data_dir.join(VERIFICATION), outcome(passed))
 }

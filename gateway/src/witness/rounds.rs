@@ -16,8 +16,9 @@ use super::{Setup, WitnessMetrics, Witnessed, Witnesses};
 
 /// How long a round that has enough cosignatures waits for the rest.
 const GRACE: Duration = Duration::from_secs(1);
-/// The pause between rounds in which no witness sets the pace: each round also queries the nodes.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
+/// Rounds are this far apart even if no witness sets the pace, because each round also queries the nodes. A shorter
+/// configured pause replaces it.
+const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
 /// The current round.
 #[derive(Clone, Debug, Default)]
@@ -76,9 +77,11 @@ impl Rounds<'_> {
             };
             shared.newest.send_modify(|newest| *newest = witnessed.or_else(|| newest.take()));
             let ended = Instant::now();
-            sleep(self.setup.pause.min(PAUSE_MIN)).await;
+            sleep(self.setup.pause.min(ROUND_PAUSE)).await;
+            // Wait until every working witness accepts another request, so that all can cosign the same head.
             let due = self.paces.borrow().iter().filter(|pace| !pace.is_failing()).map(|pace| pace.due).max();
             sleep_until(due.unwrap_or(ended)).await;
+            // Then wait for the rest of the interval, unless somebody wants a witnessed proof sooner.
             let _ = timeout(self.setup.interval.saturating_sub(ended.elapsed()), shared.wanted.notified()).await;
         }
     }
@@ -105,7 +108,8 @@ impl Rounds<'_> {
         let name = witness.key.name();
         let mut current = self.current.subscribe();
         let mut served = 0;
-        let mut known = 0;
+        // The size of the last checkpoint that this witness is known to have.
+        let mut known_size = 0;
         let mut last_failure = None;
         let mut transport = Transport::new(&witness.endpoint, &self.setup.tls);
         loop {
@@ -118,15 +122,17 @@ impl Rounds<'_> {
             served = number;
             let Some(head) = head else { continue };
             let start = Instant::now();
+            // Only a failing witness gets here before its time. It sits out this round, so that nobody waits for it.
             if start < pace.due {
                 self.answer(number, position, None);
                 continue;
             }
-            let submission = add_checkpoint(self.setup, witness, &mut transport, self.client, &head, &mut known);
+            let submission = add_checkpoint(self.setup, witness, &mut transport, self.client, &head, &mut known_size);
             let answer = timeout(limit, submission).await;
             let answer = answer.unwrap_or_else(|_| Err(NotCosigned::Failed(format!("no answer within {limit:?}"))));
             let failure = answer.as_ref().err();
             self.metrics.record(name, head.size, failure, start.elapsed());
+            // `Overtaken` is no fault: another gateway has already given this witness a newer checkpoint.
             if failure != last_failure.as_ref() && failure != Some(&NotCosigned::Overtaken) {
                 log(name, &head, failure);
                 last_failure = failure.cloned();
@@ -169,7 +175,7 @@ async fn verified_checkpoint(client: &NodeClient, keys: &mut Keys) -> Result<Che
     let (mut checkpoint, _) = client.current_checkpoint(0).await.map_err(|error| error.message)?;
     follow_voters(client, keys).await?;
     let signers = checkpoint.check(keys).map_err(|error| format!("it is not valid under witness.keys: {error}"))?;
-    // A line in a witness's name would make the cosigned checkpoint invalid.
+    // A signature that a node has forged under a witness's name would make the cosigned checkpoint invalid.
     let is_known = |line: &SignatureLine| signers.contains(&line.name.as_str());
     checkpoint.signatures.retain(is_known);
     Ok(checkpoint)

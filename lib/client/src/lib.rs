@@ -21,7 +21,7 @@
 //! ```
 //!
 //! [`NodeClient::build`] makes an operation from steps. [`NodeClient::execute_with_effects`] also returns what moved,
-//! the cause of a refusal and warnings, or makes it a dry run. Other methods return a statement
+//! the cause of a refusal and warnings, and can do a dry run. Other methods return a statement
 //! ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt_for`]).
 //! [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
@@ -35,8 +35,8 @@ mod transport;
 mod write;
 
 // An `async fn` is type-checked and compiled again in each crate and codegen unit that awaits it, with all that it awaits
-// in turn. `#[boxed]` returns a `Box<dyn Future>` instead, which is compiled once; on a generic function that also takes
-// `#[inline(never)]`. Only private functions have it, and with `Sync`, so that the public futures keep their traits.
+// in turn. `#[boxed]` returns a `Box<dyn Future>` instead, which is compiled once. A generic function also needs
+// `#[inline(never)]`. Use `#[boxed(Sync)]`, and only on private functions, so that public futures keep their traits.
 use async_recursion::async_recursion as boxed;
 
 pub use cluster::node::{Blocks, Events};

@@ -46,7 +46,7 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
             Ok(new) if failure.code == codes::WRONG_KEYS => new,
             _ => return Err(failure),
         };
-        return Err(ask_about_identity(&context.node, &old.head, new, keys.as_ref(), failure).await);
+        return Err(with_history_check(&context.node, &old.head, new, keys.as_ref(), failure).await);
     }
     let freshness =
         if args.new.is_none() { Some(context.with_spinner(context.node.try_catch_up()).await) } else { None };
@@ -65,7 +65,7 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
     };
     if let Some(Err(error)) = keys.as_ref().map(|keys| new.check(keys)) {
         let failure = unproven(args.new.as_deref().unwrap_or(Path::new("the node's checkpoint")), &error);
-        return Err(ask_about_identity(&context.node, &old.head, Some(new), keys.as_ref(), failure).await);
+        return Err(with_history_check(&context.node, &old.head, Some(new), keys.as_ref(), failure).await);
     }
     let proof = extends(&context.node, &old.head, new).await?;
     let context =
@@ -129,7 +129,7 @@ pub async fn extends(node: &NodeClient, old: &Head, new: Checkpoint) -> Result<C
 
 /// [`explain_identity`] with a proof from the node, up to `new` or else its latest checkpoint. The failure stays as it
 /// is if the node does not answer.
-pub async fn ask_about_identity(
+pub async fn with_history_check(
     node: &NodeClient,
     old: &Head,
     new: Option<Checkpoint>,

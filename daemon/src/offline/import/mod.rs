@@ -78,10 +78,19 @@ fn fill(
     let mut writer = ChainWriter::create(dir, config, genesis)?;
     let mut progress = ProgressLine::new("imported", None);
     loop {
-        let mut looked_up = Ok(());
-        let next =
-            blocks.next_with(|block| writer.violation(block).map_err(|failure| looked_up = Err(failure)).ok()?);
-        looked_up?;
+        // An export of 0.4.0 lacks each block's movement root. The reader then has the block executed, and takes the
+        // root from the violation that this causes.
+        let mut store_failure = None;
+        let next = blocks.next_with(|block| match writer.violation(block) {
+            Ok(violation) => violation,
+            Err(failure) => {
+                store_failure = Some(failure);
+                None
+            }
+        });
+        if let Some(failure) = store_failure {
+            return Err(failure);
+        }
         let Some(block) = next else { break };
         let block = block.map_err(unreadable)?;
         writer.append(&block).map_err(|failure| match failure {
@@ -103,6 +112,7 @@ fn fill(
 fn unreadable(error: ExportError) -> Failure {
     match error {
         ExportError::Io(error) => Failure::io("reading the export")(error),
+        // An export of format 3 needs `--migrate` instead, which this error says.
         ExportError::Line { error: why @ ProofError::Format3, .. } => Failure::Usage(format!("the export was {why}")),
         ExportError::Line { error: ref why, .. } if why.is_newer() => Failure::Usage(format!("the export, {error}")),
         ExportError::Line { .. } => Failure::Corrupt(format!("the export is not a valid chain: {error}")),

@@ -13,7 +13,7 @@ use crate::args::Args;
 use crate::offline::adoption;
 use crate::offline::progress::ProgressLine;
 
-/// The last block to restore.
+/// Where the user has asked the restore to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cut {
     /// The block at this height.
@@ -25,8 +25,9 @@ pub enum Cut {
 /// A backup that has been read, and the part of it to restore.
 #[derive(Debug)]
 pub struct Plan {
+    /// The newest backup in the directory that was named.
     pub dir: PathBuf,
-    /// The number of backups in the directory that was named. This is the newest.
+    /// The number of backups in that directory.
     pub backups: usize,
     pub survey: Survey,
     pub genesis: Block,
@@ -116,6 +117,7 @@ fn last_block(
         None => intact.height,
         Some(Cut::Height(height)) if wants_later_blocks => return Err(Refusal::AfterLastBlock { height, intact }),
         Some(Cut::Height(height)) => height,
+        // The scan also visits blocks beyond the first damage.
         Some(Cut::Time(_)) => height_at_time.ok_or(Refusal::BeforeFirstBlock)?.min(intact.height),
     };
     match vouched {

@@ -14,6 +14,7 @@ use crate::{Draft, Form, NodeClient};
 /// `bad_amount`.
 pub fn check(text: &str) -> Result<(), ApiError> {
     let most_decimals = Asset::new("ANY", Asset::DECIMALS_MAX).expect("an asset");
+    // The asset is not known yet, so an amount is too large only if it also overflows as whole units.
     match (most_decimals.amount(text), Asset::NONE.amount(text)) {
         (Err(AmountError::TooLarge(..)), Err(error @ AmountError::TooLarge(..))) => {
             Err(usage_error("bad_amount", error))

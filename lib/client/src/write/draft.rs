@@ -205,13 +205,14 @@ impl NodeClient {
     #[boxed(Sync)]
     async fn read_facts(&self, query: FactsQuery, freshness: Freshness) -> Result<Facts, ApiError> {
         let height_min = if freshness == Freshness::Current { self.caught_up_height().await? } else { 0 };
-        let mut facts = match query.accounts.len() > ASSETS_ASKED_MAX {
+        let mut facts = if query.accounts.len() > ASSETS_ASKED_MAX {
             // The names of a large batch exceed one frame.
-            true => self.facts_in_parts(&query).await?,
-            false => match self.ask(NodeRequest::Facts { query: Box::new(query.clone()), height_min }).await {
+            self.facts_in_parts(&query).await?
+        } else {
+            match self.ask(NodeRequest::Facts { query: Box::new(query.clone()), height_min }).await {
                 Err(error) if error.code == UNSUPPORTED => self.facts_in_parts(&query).await?,
                 reply => decode_facts(*answer!(reply?, NodeReply::Facts(facts) => facts)?)?,
-            },
+            }
         };
         facts.freshness = freshness;
         facts.height = facts.height.max(height_min);

@@ -15,6 +15,7 @@ use raftbank_proofs::{Checkpoint, Head, Keys};
 use serde_json::json;
 
 use self::export::VerifyReport;
+use crate::commands::proofs::consistency::with_history_check;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, not_valid, unproven};
@@ -127,7 +128,11 @@ async fn check_same_cluster(context: &mut Context, head: &Head) -> Result<(), Fa
     let of = raftbank_proofs::origin(&head.cluster_id);
     let node = raftbank_proofs::origin(&of_node);
     let failure = not_valid("other_bank", format!("the checkpoint belongs to {of}, but this node to {node}"));
-    Err(crate::commands::proofs::consistency::ask_about_identity(&context.node, head, None, None, failure).await)
+    // A restore or a refound changes the cluster's id. So the error also says whether the node's latest checkpoint
+    // still contains the history of this one.
+    let newer_checkpoint = None;
+    let trusted_keys = None;
+    Err(with_history_check(&context.node, head, newer_checkpoint, trusted_keys, failure).await)
 }
 
 /// Prints the report. A problem becomes a failure.
@@ -154,6 +159,7 @@ fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, 
             json_line(object);
             return Err(Failure::printed(FailKind::Corruption));
         }
+        // A running node rewrites a damaged log range from its index, so that damage needs no rebuild.
         let hint = if causes::is_self_healing(problem) {
             "check this node's disk (runbook.md, Damaged history)"
         } else {

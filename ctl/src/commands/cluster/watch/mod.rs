@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{note, reader_has_gone};
 
-const EVENTS_MAX: usize = 256;
+const QUEUED_EVENTS_MAX: usize = 256;
 /// How often a stopped node is dialled, and the choice of the followed node is reviewed.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -34,7 +34,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     context.say_served_by(&chosen);
     let sockets = &context.node_sockets;
     let mut merge = Merge::new(sockets.len(), sockets.iter().position(|socket| *socket == chosen).unwrap_or(0), height);
-    let (sender, mut deliveries) = mpsc::channel(EVENTS_MAX);
+    let (sender, mut deliveries) = mpsc::channel(QUEUED_EVENTS_MAX);
     let mut subscriptions = JoinSet::new();
     for (at, socket) in sockets.iter().enumerate() {
         subscriptions.spawn(subscribe(context.node.sibling(socket, context.timeout), at, sender.clone()));

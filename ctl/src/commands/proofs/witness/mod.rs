@@ -107,7 +107,7 @@ async fn cosign_latest(
         let given = keys.origin();
         let message = format!("this witness has cosigned for {cosigned}, but the keys file belongs to {given}");
         let failure = Failure::usage("other_bank", message).hint("use a separate state file for each cluster");
-        return Err(consistency::ask_about_identity(&context.node, &old.head, None, Some(keys), failure).await);
+        return Err(consistency::with_history_check(&context.node, &old.head, None, Some(keys), failure).await);
     }
     let node = &context.node;
     let latest = match &state.newest {
@@ -119,7 +119,7 @@ async fn cosign_latest(
         // The voters may have changed.
         *keys = match (follow(node, keys.clone()).await, &state.newest) {
             (Err(failure), Some(old)) if failure.code == codes::OTHER_BANK => {
-                let failure = consistency::ask_about_identity(node, &old.head, Some(new.clone()), None, failure).await;
+                let failure = consistency::with_history_check(node, &old.head, Some(new.clone()), None, failure).await;
                 return Err(with_evidence(failure, state, Some(&new)));
             }
             (followed, _) => followed?,
