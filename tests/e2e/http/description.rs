@@ -23,11 +23,10 @@ fn codes_in(path: &Path, found: &mut BTreeSet<String>) {
         return;
     }
     if path.is_dir() {
-        return {
-            for entry in fs::read_dir(path).unwrap() {
-                codes_in(&entry.unwrap().path(), found);
-            }
-        };
+        for entry in fs::read_dir(path).unwrap() {
+            codes_in(&entry.unwrap().path(), found);
+        }
+        return;
     }
     let source = fs::read_to_string(path).unwrap();
     let source: String = source.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();

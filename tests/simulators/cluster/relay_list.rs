@@ -118,11 +118,10 @@ impl World {
     /// Starts a new process's links.
     pub(super) fn start_links(&mut self, node: NodeId) {
         let Some(lists) = &mut self.relay_lists else {
-            return {
-                for relay in 0..self.relays.len() {
-                    self.dial(node, relay);
-                }
-            };
+            for relay in 0..self.relays.len() {
+                self.dial(node, relay);
+            }
+            return;
         };
         let site = lists.sites.entry(node).or_insert_with(|| Site::seeded(ADDRESSES.len()));
         site.policy = RelayPolicy::new(site.configured.clone(), site.disk.clone());
