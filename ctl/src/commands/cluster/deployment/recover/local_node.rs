@@ -52,7 +52,7 @@ impl LocalNode {
         let mut nodes = Self::all()?;
         if let [socket] = sockets {
             let message = format!("{} is not the socket of a node that the package runs", socket.display());
-            let hint = "see recovery.md, Recover by hand";
+            let hint = "see runbook.md, Recover by hand";
             let named = nodes.into_iter().find(|node| node.paths.socket == *socket);
             return named.ok_or_else(|| Failure::usage(codes::NOT_INSTALLED, message).hint(hint));
         }
