@@ -1,4 +1,7 @@
 //! Notifies the supervisor of readiness, status and shutdown. Does nothing without a supervisor.
+//!
+//! Only the event loop feeds the watchdog, so systemd kills a node whose loop hangs. The watchdog cannot see a hung
+//! sync, which has its own timeout in `disk/mod.rs`.
 
 use std::time::{Duration, Instant};
 

@@ -5,6 +5,9 @@
 //! A group's filter has its full size from the start, and gains the hashes of each segment that a merge adds. Its file
 //! `group-filter-ID` is replaced before that segment is sealed: the shards, then its id, the index's salt and the number
 //! of hashes, then a CRC-32.
+//!
+//! If that file is missing, corrupt or older than a member's seal requires, a start rebuilds the index from that member
+//! on.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};

@@ -3,6 +3,13 @@
 //! Rows are written from a block's bytes and its [`Changes`]. A running node hands over those of its own execution; a
 //! start and a rebuild derive the same ones from the blocks alone. The indexer applies them to a ledger of its own, so
 //! that snapshots cost the node's thread nothing.
+//!
+//! That ledger also keeps corrupt memory from reaching a snapshot unnoticed. Each new balance must be the old one plus
+//! the block's lines, and a hold that changes must have been open. If a check fails, the process ends with exit code 7,
+//! and the next start replays the block.
+//!
+//! Both sources of changes must give the same rows and snapshots, byte for byte, which `tests/hand_over.rs` checks. New
+//! accounts are therefore numbered in the order in which a block's lines first name them.
 
 use std::sync::{Arc, PoisonError};
 

@@ -22,6 +22,8 @@
 //! | `w` id, height | the transaction's draws and capture offsets: no leaf, so a start skips it. Its `r` rows repeat it |
 //!
 //! Every key belongs to one block or starts at one, so no key is ever rewritten and merging is a plain union.
+//!
+//! To add an index, add a kind of row here and raise the version in `segment.rs`, which makes the next start rebuild.
 
 use raftbank_ledger::{Returned, Seed};
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -28,7 +28,7 @@ pub struct Posting {
     pub verb: &'static str,
     /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account. A step that
     /// opens the account, or a draw that moved nothing, has a kind but no amount. So has the refused refund of a draw,
-    /// for one of several sources.
+    /// for one of several sources, because the amount would reveal what the others paid.
     pub kind: Option<LineKind>,
     /// The request's outcome.
     pub outcome: Outcome,

@@ -1,6 +1,6 @@
 //! A wrapper around sled that handles its panics, its missing syncs and its ambiguous errors.
 //!
-//! `docs/internals/storage.md` gives the reason for each of these workarounds:
+//! These are the workarounds and their reasons:
 //!
 //! - Every call into sled is guarded, and a panic on corrupt data becomes [`StoreError::Corrupt`].
 //! - `flush()` is not durable on Linux, so `sync_data()` follows it. Our handle is opened before the first write,
@@ -9,6 +9,8 @@
 //!   so a power cut could find the old copy overwritten and the new one only in the page cache.
 //! - Recovery takes a failed read for the end of the log and zeroes the rest, so only copies are opened.
 //! - A write that fails late wakes no waiter in sled, so [`crate::io_watchdog`] does.
+//!
+//! sled's batches are not used, because each costs an extra write and a wait.
 
 use crate::{counts, crashsafe, io_watchdog::IoWatchdog, memory_file::MemoryFile, panics, zeros::Zeros};
 use raftbank_index::os_error;

@@ -7,6 +7,10 @@
 //! Two nodes therefore compare a root when they connect, and with every beacon. If the roots differ, each finds the last
 //! common block by a binary search.
 //!
+//! What a node has seen of its peers is not stored, because a file from a later moment than its log could make an
+//! intact member pass for a clone. So after a restart of all its peers, a clone with its own history is reported as a
+//! fork.
+//!
 //! # Invariants
 //!
 //! - Two nodes exchange no promises, and so no consensus messages, until both have found one chain to extend the other.

@@ -3,6 +3,9 @@
 //! Each is an ordinary request in a block. Conditions that depend on the moment, such as whether a member is up, cannot
 //! be ledger rules, so the leader checks them before it queues the request.
 //!
+//! A node that has missed several changes may know none of the current members, so nodes send their member list to
+//! peers with an older one. That list only determines whom to contact. The chain remains authoritative.
+//!
 //! # Invariants
 //!
 //! - The leader's refusals are not recorded. The request id stays free, and older binaries never see the request.

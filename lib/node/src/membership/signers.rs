@@ -4,6 +4,9 @@
 //! The resulting voters commit a change, so it can commit although the previous ones will never sign it. That a member
 //! was heard from recently is not enough: it may have died since, have stopped applying blocks, or lack its key. So
 //! each signs a current head, requested with `HaveHead`, which nodes of every release answer.
+//!
+//! A needed voter that is lost for good after this check still leaves the change unsigned. Only signing before the
+//! commit would close that gap, and that needs a new block format.
 
 use raftbank_api::ApiError;
 use raftbank_consensus::NodeId;

@@ -8,6 +8,9 @@
 //! corrupt, or the leader may lie, so one member's word decides nothing. This node stalls, reports that, and asks the
 //! other voters whether they have the block. Once one of them signs the head that includes it, this node is outvoted
 //! and exits with code 6. Otherwise it resumes when a leader replaces the record.
+//!
+//! Members remember only their last 4,096 roots. A corrupt follower that lags further gets no such signature, and stays
+//! stalled until an operator intervenes.
 
 use raftbank_consensus::{Index, NodeId, Term};
 use raftbank_ledger::Member;

@@ -3,6 +3,8 @@
 //! Consensus needs a relay, so members exchange the list beside the chain, and no change needs a leader or a quorum.
 //! The daemon and the simulator each run a [`RelayPolicy`] next to the [`Node`], and perform its [`RelayAction`]s.
 //!
+//! Until a list is set, members share those of their configured addresses that have worked.
+//!
 //! # Rules
 //!
 //! 1. The greatest list wins. A node reports a list, which acknowledges it, only once it is on disk.

@@ -4,6 +4,8 @@
 //! submission that may have been acknowledged long ago. The flag must be set in the second case, so it is cleared only
 //! on proof of the first. The leader has that proof for the blocks that it built. It also announces each block's
 //! forwarded requests to their senders, who can then tell even if the leader fails before it responds.
+//!
+//! A read index before each write would settle every case, but would double a follower's latency.
 
 use std::collections::{BTreeMap, BTreeSet};
 

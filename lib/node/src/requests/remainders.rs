@@ -1,4 +1,6 @@
 //! Refunds of whatever is left of a payment, which the leader reduces to the state that they will execute on.
+//!
+//! The block records an ordinary refund, so this works at every feature level.
 
 use raftbank_ledger::{Remainder, Request, State};
 

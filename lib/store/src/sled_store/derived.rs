@@ -2,6 +2,9 @@
 //!
 //! The index holds blocks, not records. The rest of a record (its log index, term, preceding no-ops and members) is
 //! stored as a note, but only on the few blocks where it cannot be inferred from the previous block.
+//!
+//! The index is usable only up to its first bad segment. If the log is damaged in the blocks that a rebuild needs, the
+//! start fails and leaves the index as it is, even if a later segment still has those blocks.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,20 @@
 //! The paths in a data directory, and its state and identity.
+//!
+//! `docs/internals/storage.md` lists the main files. The store and the daemon also keep these:
+//!
+//! - `sled/first`: where the active range begins, for `bankctl doctor`.
+//! - `relays`: the cluster's relay list.
+//! - `resolved-HOST:PORT`: a relay's last known addresses. It is safe to delete.
+//! - `scrub`, `scrub-position`: the result of the last scrub, and the place of an unfinished one.
+//! - `backup`, `backup-verified`, `backup-intervals`: the last backup, its verification, and the times between backups.
+//! - `damaged/`: the count of repairs, and the last two ranges that they have replaced.
+//! - `join`, `block0`: what stands in for the genesis file of an added, restored or migrated node.
+//! - `dropped.jsonl`, `migration.json`: the reports of `restore --to` and of a migration.
+//! - `unverified`: marks an adopted history until a full verification has passed.
+//! - `creating`: marks an unfinished directory, which is treated as missing.
+//! - `sled.previous/`, `scratch/`: temporary files of a start, a seal or a verification.
+//! - `.staging/`, `.refound-*/`: temporary files of the offline tools.
+//! - `before-refounding/`: the files from before `--refound`, if they cannot be kept beside the directory.
 
 use crate::meta;
 use raftbank_log::{Expected, Meta, StoreError};

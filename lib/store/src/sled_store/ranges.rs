@@ -2,6 +2,9 @@
 //!
 //! A range's last record is also the first of the next one. Only verification and rebuilds read a sealed range, and
 //! they read a copy, because sled writes when it opens.
+//!
+//! The log is split because one sled database cannot hold it. Each start of sled rereads everything written since the
+//! previous start, and its cache keeps up to 16,384 pages of any size, whatever its limit.
 
 use std::path::{Path, PathBuf};
 

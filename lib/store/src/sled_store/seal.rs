@@ -1,4 +1,7 @@
 //! Sealing the active range and beginning the next.
+//!
+//! Sealing queues a flush of the index, which gives the range's blocks their second copy. It does not wait for that
+//! flush, because commits would wait with it.
 
 use std::sync::{Arc, PoisonError};
 

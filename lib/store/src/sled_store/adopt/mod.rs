@@ -4,6 +4,11 @@
 //! committed blocks, become the active range. The donor's vote, peers and uncommitted records are never read.
 //!
 //! The marker `creating` stays until the files have passed their checks, so no node starts from an interrupted adoption.
+//!
+//! Checksums are not enough for another member's files. The donor and the new member are a quorum in a cluster of
+//! three, so a defect that the donor has sealed could commit a payment twice. The index is therefore audited before the
+//! node starts. The records in sealed ranges, and each block's outcomes and roots, are verified later by the running
+//! node.
 
 mod source;
 mod transfer;
