@@ -1,5 +1,9 @@
 """What applications send: payments of every kind and short reads, over HTTP with one token. wrk generates the load."""
 
+# Ids are random, and lookups and refunds pick earlier payments at random, most of them on disk. The CPU time of a
+# request is summed over the nodes, the relays and the gateway. It is higher for a load into which a flush of the index
+# happens to fall.
+
 from __future__ import annotations
 
 import json

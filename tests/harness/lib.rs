@@ -1,5 +1,17 @@
 //! The test harness: clusters of real processes with fault injection, and measuring tools. The simulators belong to
 //! this crate too, because they share its history checker.
+//!
+//! Tests must pass on any day, in any time zone and on a busy machine. Beyond the rules in `docs/internals/testing.md`:
+//!
+//! - Do not let a short timeout race the work that must precede it. In a unit test, wait for that work and then advance
+//!   tokio's clock.
+//! - Call `avoid_midnight` if a report ends today.
+//! - Use `preload` or `clock_variables` when you set or clear a child's environment, so that a fake clock reaches it.
+//! - Text that a test searches for must not fit into a random id or hash: `fee` is hexadecimal.
+//! - Nodes tick every 25 or 50 ms in tests, because ticks take most of an idle node's CPU time. Use `Plan::shipped` if
+//!   the test depends on the default of 10 ms.
+//! - Get listening addresses from `free_address` and seeds from `seed`. Report a skip with `raftbank_os::skipped`.
+//! - If the name of a slow test starts with `extended_`, only `.ci/extended long` runs it.
 
 pub mod accounting;
 pub mod binaries;

@@ -1,5 +1,8 @@
 """A ledger that grew one payment at a time: what it costs to keep, to search and to rebuild."""
 
+# The payments are transfers, payments with a fee, draws, holds, captures and refunds, spread over a year. Each has a
+# random id, a memo and two metadata pairs, and one account is in half of them.
+
 from __future__ import annotations
 
 import shutil

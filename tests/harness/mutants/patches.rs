@@ -2,6 +2,8 @@
 //!
 //! Each is a unified diff against the unpatched sources. Unlike `patch`, this finds every hunk in the unpatched text,
 //! so several patches can insert lines at one place without knowing of each other. Line numbers are ignored.
+//!
+//! A hunk's context must therefore occur exactly once in its file, and two patches cannot replace the same line.
 
 use std::collections::BTreeMap;
 use std::fs;

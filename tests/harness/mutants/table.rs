@@ -1,4 +1,7 @@
 //! Which tests are expected to catch each mutant.
+//!
+//! If the named test does not catch its mutant, the rest of its crate runs, and the report says `all of CRATE`. Update
+//! the table then.
 
 use raftbank_mutants::Mutant;
 

@@ -3,6 +3,9 @@
 //!
 //! A run is a sequence of rounds, each with a fresh cluster. The seed determines the faults and their timing but not
 //! the scheduling of the processes, so it does not replay a round exactly.
+//!
+//! Each node has its own file system, which fills up or turns read-only. In every other round the links take 5 to
+//! 20 ms, so that the faults find several blocks in flight. A process that exits without cause fails the round.
 
 mod faults;
 mod nemesis;

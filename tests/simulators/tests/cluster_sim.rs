@@ -1,4 +1,7 @@
 //! The cluster simulator in the default test run. For more seeds: `cargo run --release -p raftbank-tests -- sim`.
+//!
+//! By default only the last regression seed of each engine is replayed, and `RAFTBANK_LONG=1` replays all of them. The
+//! counters that start with `pipeline:`, `wallets:` or `settings:` must all be above zero.
 
 use raftbank_ledger::{Block, Engine};
 use raftbank_proofs::block_json;
