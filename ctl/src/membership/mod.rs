@@ -218,7 +218,7 @@ fn explain(error: ApiError, change: &MemberChange) -> Failure {
         codes::NO_MAJORITY_LEFT if is_promotion => Failure::from(error).hint("bring those members back first"),
         codes::NO_MAJORITY_LEFT => Failure::from(error).hint(
             "bring those members back first. --force skips this check, but if they never return, only \
-             raftbankd --refound repairs the cluster",
+             bankctl cluster recover repairs the cluster",
         ),
         // Forcing a key on a running member that lacks it is never the remedy.
         codes::MEMBER_RUNNING if !is_rekey => Failure::from(error).hint("to override this check, rerun with --force"),

@@ -89,8 +89,8 @@ impl Node {
         );
         let remedy = match breaks_quorum(missing.len()) {
             true => format!(
-                "start {}; a key file may hold several keys, one per line. If that is impossible, stop the nodes and \
-                 run raftbankd --refound on one of them (membership.md, Repair an unsigned change)",
+                "start {}; a key file may hold several keys, one per line. If that is impossible, the cluster needs a \
+                 new identity (membership.md, Repair an unsigned change)",
                 missing.join(" or ")
             ),
             false => {

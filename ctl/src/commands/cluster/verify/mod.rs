@@ -85,8 +85,7 @@ pub async fn run(context: &mut Context, args: VerifyArgs) -> Result<(), Failure>
         None => (
             node(context, None).await?,
             "check the other nodes first: bankctl --socket PATH verify. If only this one is corrupt, stop it, \
-             keep its data directory as evidence, and rebuild it with bankctl member add (runbook.md, Lost or \
-             corrupt disk)",
+             keep its data directory as evidence, and rebuild it (runbook.md, Lost or corrupt disk)",
         ),
     };
     print(context.out, &report, against.as_ref(), hint)

@@ -25,8 +25,8 @@ use crate::output::{json_line, line, note};
 /// `witness`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A witness cosigns a checkpoint only if it extends everything that the witness signed before. Run it on a machine that \
-the cluster's operator does not control.
+A witness cosigns a checkpoint only if it extends everything that the witness signed before. It needs a node's socket, \
+which also allows moving money, so an outside party should run a witness server instead (audit.md, Add witnesses).
 If the ledger was rolled back or rewritten, it signs nothing, prints both checkpoints as evidence and exits with code 6.
 The same happens after a restore or --refound; the message then says whether the cosigned blocks were kept.
 

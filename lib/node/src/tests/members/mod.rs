@@ -329,7 +329,7 @@ fn unsigned_change_is_reported_until_the_old_key_is_back() {
     assert_eq!(problems(&mut cluster, 0), ["cluster.unsigned"]);
     let remedy = cluster.status(0).findings.remove(0).remedy.unwrap();
     assert!(remedy.contains(&format!("n1 with key {}", key(6))), "{remedy}");
-    assert!(remedy.contains("--refound"), "{remedy}");
+    assert!(remedy.contains("new identity"), "{remedy}");
     restart_with_keys(&mut cluster, 0, &[0, 6]);
     assert_eq!((members(&cluster, 0).unsigned(), problems(&mut cluster, 0)), (None, vec![]));
 }
