@@ -53,8 +53,8 @@ impl Session {
 #[test]
 fn readme_session_prints_what_it_shows() {
     let Some(shell) = Session::start() else { return };
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    std::os::unix::fs::symlink(root.join("verifier"), shell.dir.path().join("verifier")).unwrap();
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+
     let readme = std::fs::read_to_string(root.join("README.md")).unwrap();
     let (_, session) = readme.split_once("Open another terminal").unwrap();
     let (session, _) = session.split_once("\n## ").unwrap();
@@ -63,10 +63,7 @@ fn readme_session_prints_what_it_shows() {
     for typed in typed.into_iter().filter(|typed| !typed.starts_with("alias")) {
         let mut lines = typed.lines();
         let command = lines.next().unwrap();
-        if command.starts_with("python3 ") && !raftbank_tests::has_python(command) {
-            continue;
-        }
-        let (code, printed) = shell.run(command);
+                let (code, printed) = shell.run(command);
         let shown: Vec<&str> = lines.filter_map(|line| line.strip_prefix("    ")).collect();
         let refused = shown.iter().any(|line| line.starts_with("error:"));
         assert_eq!(code, if refused { 3 } else { 0 }, "{command}: {printed}");
