@@ -1,5 +1,5 @@
-//! `bankctl`, the raftbank command-line client. Other crates use only [`command`], for manual pages, completions and
-//! tests.
+//! `bankctl`, the raftbank command-line client. Other crates use only [`command`] and [`GROUPS`], for manual pages,
+//! completions and tests.
 
 mod args;
 mod caveats;
@@ -26,7 +26,7 @@ use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 
-pub use crate::cli::command;
+pub use crate::cli::{GROUPS, command};
 
 use crate::cli::BankCommand;
 use crate::context::Context;

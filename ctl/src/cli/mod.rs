@@ -7,6 +7,7 @@ pub mod two_ledgers;
 use clap::{Command, CommandFactory, Parser, Subcommand};
 use raftbank_api::codes;
 
+pub use self::help::GROUPS;
 pub use self::parse::{advice, parse};
 use crate::commands::accounts::{
     balance, controls, draw, get, linked, refund, time_zone, totals, transaction, transfer, writes,

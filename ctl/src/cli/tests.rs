@@ -32,22 +32,14 @@ fn every_command_has_an_example() {
 #[test]
 fn help_groups_every_command_and_fits_80_columns() {
     let help = help::command().term_width(80).render_long_help().to_string();
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/bankctl.md"));
-    let page = page.expect("the command reference");
     let mut groups = GROUPS.iter().peekable();
-    let mut section = "";
     for subcommand in command().get_subcommands() {
         let name = subcommand.get_name();
         let names = subcommand.get_name_and_visible_aliases();
         if let Some((title, _)) = groups.next_if(|(_, first)| *first == name) {
             assert!(help.contains(&format!("\n\n{title}:\n  {name} ")), "{title}: {help}");
-            let (_, rest) = page.split_once(&format!("\n## {title}\n")).expect(title);
-            section = rest.split("\n## ").next().unwrap_or_default();
         }
         assert_eq!(help.matches(&format!("\n  {} ", names.join(", "))).count(), 1, "{name}: {help}");
-        for name in names {
-            assert!(section.contains(&format!("`{name}")), "the reference lists {name} in another section");
-        }
     }
     assert_eq!(groups.next(), None, "a group starts with an unknown command");
     let (commands, _) = help.split_once("Global options:").expect("the options follow the commands");

@@ -6,6 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use raftbank_client::ledger::Refusal;
+use raftbank_os::generated::check_page;
+
 use super::{openapi, reference, workspace};
 
 /// Text that precedes the code where an error is constructed.
@@ -48,16 +51,16 @@ fn leading_code(text: &str) -> Option<&str> {
 
 #[test]
 fn the_reference_lists_exactly_the_codes_in_use() {
+    let refusals: String = Refusal::all().map(|refusal| format!("| `{}` | {refusal} |\n", refusal.code())).collect();
+    check_page(&reference("error-codes.md"), &format!("\n| code | message |\n| --- | --- |\n{refusals}")).unwrap();
+
     let page = fs::read_to_string(reference("error-codes.md")).unwrap();
+    // A row's first cell has its codes. The second is a dash if they never occur over HTTP.
     let mut http_statuses = BTreeMap::new();
-    for section in page.split("\n#") {
-        // A table without a column for the status has it in its introduction, or has none.
-        let has_column = section.contains("\n| code | HTTP |");
-        let shared = section.split_once("All have HTTP status ").and_then(|(_, rest)| rest.split(' ').next());
-        for row in section.lines().filter_map(|line| line.strip_prefix("| `")) {
-            let (code, cells) = row.split_once("` | ").unwrap();
-            let status = if has_column { cells.split_once(" | ").unwrap().0 } else { shared.unwrap_or("–") };
-            assert!(http_statuses.insert(code, status).is_none(), "{code} is listed twice");
+    for row in page.lines().filter(|line| line.starts_with("| ")) {
+        let cells: Vec<_> = row.split(" | ").collect();
+        for code in cells[0].split('`').skip(1).step_by(2) {
+            assert!(http_statuses.insert(code, cells[1]).is_none(), "{code} is listed twice");
         }
     }
 
@@ -81,6 +84,6 @@ fn the_reference_lists_exactly_the_codes_in_use() {
     assert!(used.contains("bad_row"), "the scan is broken: {used:?}");
     let missing: Vec<_> = used.iter().filter(|code| !http_statuses.contains_key(**code)).collect();
     let unused: Vec<_> = http_statuses.keys().filter(|code| !sources.contains(&format!("\"{code}\""))).collect();
-    assert!(missing.is_empty(), "error-codes.md: add {missing:?}, remove {unused:?}");
-    assert!(unused.is_empty(), "error-codes.md: add {missing:?}, remove {unused:?}");
+    assert!(missing.is_empty(), "error-codes.md: add {missing:?}");
+    assert!(unused.is_empty(), "error-codes.md: remove {unused:?}");
 }

@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 pub mod file;
+pub mod generated;
 mod skip;
 #[cfg(feature = "linux")]
 pub mod terminal;

@@ -27,9 +27,8 @@ fn files(dir: &Path, suffixes: &[&str], found: &mut Vec<PathBuf>) -> Result<()> 
 }
 
 fn pages() -> Result<Vec<PathBuf>> {
-    let mut pages = Vec::from(
-        ["README.md", "CONTRIBUTING.md", "SECURITY.md", "tests/README.md"].map(|name| workspace().join(name)),
-    );
+    let outside_docs = ["README.md", "CONTRIBUTING.md", "SECURITY.md", "packaging/README.md", "tests/README.md"];
+    let mut pages = Vec::from(outside_docs.map(|name| workspace().join(name)));
     files(&workspace().join("docs"), &[".md"], &mut pages)?;
     files(&workspace().join("clients"), &[".md"], &mut pages)?;
     ensure!(pages.len() > 10, "the pages are somewhere else: {pages:?}");
@@ -212,27 +211,6 @@ fn every_message_is_described() -> Result<()> {
         }
     }
     ensure!(wrong.is_empty(), "docs/reference/wire.md:\n{}", wrong.join("\n"));
-    Ok(())
-}
-
-#[test]
-fn every_key_of_the_configuration_is_described() -> Result<()> {
-    let text = page("reference/configuration.md")?;
-    for file in ["raftbankd.toml", "relayd.toml", "httpd.toml"] {
-        let title = format!("## {file}");
-        let (_, part) = text.split_once(&format!("\n{title}")).with_context(|| title.clone())?;
-        let part = part.split("\n## ").next().unwrap_or_default();
-        let sample = fs::read_to_string(workspace().join("etc").join(file))?;
-        let mut section = "";
-        for line in sample.lines() {
-            if let Some(name) = line.strip_prefix('[') {
-                section = name.trim_end_matches(']');
-            } else if let Some((key, _)) = line.split_once(" = ").filter(|_| !line.starts_with('#')) {
-                ensure!(part.contains(&format!("`{section}.{key}`")), "{title} does not describe {section}.{key}");
-            }
-        }
-        ensure!(!section.is_empty(), "{file} has no sections");
-    }
     Ok(())
 }
 

@@ -1,4 +1,5 @@
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use prometheus_client::encoding::text::encode;
 use raftbank_client::api::member_health::{Condition, MemberHealth};
@@ -108,13 +109,14 @@ fn all_metrics() -> String {
     text + &exposition()
 }
 
-/// The first cells of the reference's row for a metric, from its `# TYPE` line and its first sample.
-fn reference_row(declaration: &str, sample: &str) -> String {
+/// The reference's row for a metric, from its `# HELP` and `# TYPE` lines and its first sample.
+fn reference_row(help: &str, declaration: &str, sample: &str) -> String {
+    let meaning = help.splitn(4, ' ').last().unwrap();
     let (_, kind) = declaration.rsplit_once(' ').unwrap();
     let name = sample.split(['{', ' ']).next().unwrap().trim_end_matches("_sum");
     let pairs = sample.split(['{', '}']).nth(1).unwrap_or_default().split(',');
     let labels: Vec<_> = pairs.filter_map(|pair| Some(format!("`{}`", pair.split_once('=')?.0))).collect();
-    format!("| `{name}` | {kind} | {} |", if labels.is_empty() { "–".to_owned() } else { labels.join(", ") })
+    format!("| `{name}` | {kind} | {} | {meaning} |\n", labels.join(", "))
 }
 
 #[test]
@@ -127,15 +129,12 @@ fn the_reference_lists_exactly_the_exported_metrics() {
     }
 
     let lines: Vec<_> = text.lines().filter(|line| !line.starts_with("# UNIT")).collect();
-    let declared = lines.windows(2).filter(|pair| pair[0].starts_with("# TYPE"));
-    let exported: BTreeSet<_> = declared.map(|pair| reference_row(pair[0], pair[1])).collect();
-    let rows = include_str!("../../../../docs/reference/metrics.md").lines().filter(|line| line.starts_with("| `"));
-    let rows = rows.filter(|row| row.starts_with("| `raftbank_") || row.starts_with("| `process_"));
-    let listed: BTreeSet<_> = rows.map(|row| row.split_inclusive('|').take(4).collect::<String>()).collect();
-    let missing = exported.difference(&listed).collect::<Vec<_>>();
-    let extra = listed.difference(&exported).collect::<Vec<_>>();
-    assert!(missing.is_empty(), "docs/reference/metrics.md: add {missing:#?}, remove {extra:#?}");
-    assert!(extra.is_empty(), "docs/reference/metrics.md: add {missing:#?}, remove {extra:#?}");
+    let metrics = lines.windows(3).filter(|lines| lines[0].starts_with("# HELP"));
+    let sorted: BTreeSet<_> = metrics.map(|lines| reference_row(lines[0], lines[1], lines[2])).collect();
+    let rows: String = sorted.into_iter().collect();
+    let table = format!("\n| metric | type | labels | meaning |\n| --- | --- | --- | --- |\n{rows}");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/metrics.md");
+    raftbank_os::generated::check_page(&page, &table).unwrap();
 }
 
 #[test]
