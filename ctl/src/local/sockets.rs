@@ -49,6 +49,12 @@ pub fn expand(named: Vec<PathBuf>) -> Vec<PathBuf> {
     sockets
 }
 
+/// Returns the canonical directory of the development cluster that has this socket, if there is such a cluster.
+pub fn dev_dir_of(socket: &Path) -> Option<PathBuf> {
+    let dir = socket.parent()?.canonicalize().ok()?;
+    if of_dev(&dir).is_empty() { None } else { Some(dir) }
+}
+
 /// Returns the installed sockets that [`nodes`] chooses, if a development cluster is running here too.
 pub async fn hiding_dev(root: &Path, here: &Path) -> Option<Vec<PathBuf>> {
     let chosen = nodes(root, here);

@@ -15,6 +15,7 @@ mod layout;
 mod messages;
 mod migrate;
 mod options;
+mod other_cluster;
 mod port;
 mod process;
 mod supervisor;
@@ -40,6 +41,7 @@ use crate::local::sockets;
 use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
+    other_cluster::confirm(context, &action)?;
     match action {
         DevAction::Up { cluster, no_restart, migrate } => {
             up(&cluster.dir, Options { restart: !no_restart, migrate, ..cluster.options()? }).await
