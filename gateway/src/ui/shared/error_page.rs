@@ -11,7 +11,8 @@ use crate::problem::Problem;
 
 /// An error banner.
 pub fn alert(what: &str) -> Markup {
-    html! { p.says.bad role="alert" { (visible(what)) } }
+    // The style sheet capitalises a banner's first letter, even inside the quotes around a user's input.
+    html! { p.says.bad.verbatim[what.starts_with('"')] role="alert" { (visible(what)) } }
 }
 
 /// A problem, with advice for a browser. The node's own advice in an outage is about `bankctl`.
@@ -66,7 +67,13 @@ impl Problem {
 
 #[cfg(test)]
 mod tests {
-    use super::{Problem, StatusCode, problem_alert};
+    use super::{Problem, StatusCode, alert, problem_alert};
+
+    #[test]
+    fn quoted_input_keeps_its_case() {
+        assert!(alert("\"ten\" is not an amount").into_string().contains("verbatim"));
+        assert!(!alert("insufficient funds").into_string().contains("verbatim"));
+    }
 
     #[test]
     fn outage_gets_advice_for_a_browser() {

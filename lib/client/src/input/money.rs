@@ -16,8 +16,8 @@ pub fn check(text: &str) -> Result<(), ApiError> {
     let most_decimals = Asset::new("ANY", Asset::DECIMALS_MAX).expect("an asset");
     // The asset is not known yet, so an amount is too large only if it also overflows as whole units.
     match (most_decimals.amount(text), Asset::NONE.amount(text)) {
-        (Err(AmountError::TooLarge(..)), Err(error @ AmountError::TooLarge(..))) => {
-            Err(usage_error("bad_amount", error))
+        (Err(AmountError::TooLarge(..)), Err(AmountError::TooLarge(shown, _))) => {
+            Err(usage_error("bad_amount", format!("{shown} is too large for any asset")))
         }
         (Ok(_) | Err(AmountError::TooLarge(..) | AmountError::Decimals { .. }), _) => Ok(()),
         (Err(error), _) => Err(usage_error("bad_amount", error)),
@@ -176,6 +176,12 @@ mod tests {
     use raftbank_ledger::Asset;
 
     use super::{check, doubt, overdraft, read};
+
+    #[test]
+    fn no_maximum_is_named_before_the_asset_is_known() {
+        let error = check("99999999999999999999999").expect_err("too large");
+        assert_eq!(error.message, "99999999999999999999999 is too large for any asset");
+    }
 
     #[test]
     fn a_point_before_exactly_three_digits_is_doubtful() {
