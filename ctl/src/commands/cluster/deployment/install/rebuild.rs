@@ -112,11 +112,11 @@ async fn check_network(
 
 /// Asks the operator whether to go on if the disk may fill up.
 fn confirm_space(old_dir: &Path, options: &Options<'_>) -> Result<(), Failure> {
-    let Some(warning) = lack_of_space(old_dir) else { return Ok(()) };
     // `cluster recover` has put this warning into its own question.
     if options.is_local_bundle {
         return Ok(());
     }
+    let Some(warning) = lack_of_space(old_dir) else { return Ok(()) };
     note(&format!("warning: {warning}"));
     if !options.yes && prompt::is_declined("Rebuild anyway?", false) {
         return Err(prompt::cancelled());
