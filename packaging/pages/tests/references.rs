@@ -147,7 +147,7 @@ fn row(arg: &Arg) -> String {
         if !values.is_empty() {
             meaning += &format!(" Values: {}.", values.join(", "));
         }
-        if let Some(default) = arg.get_default_values().first() {
+        if let Some(default) = arg.get_default_values().iter().find(|default| !default.is_empty()) {
             meaning += &format!(" Default: `{}`.", default.display());
         }
     }
