@@ -115,6 +115,24 @@ fn dev_cluster_starts_restarts_crashed_processes_and_resumes() {
 }
 
 #[test]
+fn dev_command_warns_if_another_cluster_is_selected() {
+    let here = tempfile::tempdir().unwrap();
+    let up = DevUp::start(&here.path().join("raftbank-dev"), &["--no-http", "-n", "1"]).unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
+    let start_n1 = |working_dir: &Path, arguments: &[&str]| {
+        let mut command = Command::new(program("bankctl").unwrap());
+        command.args(["dev", "start", "n1"]).args(arguments).current_dir(working_dir).env("BANKCTL_SOCKET", &up.dir);
+        String::from_utf8(command.output().unwrap().stderr).unwrap()
+    };
+    let advice = format!("add: --dir {}", up.dir.canonicalize().unwrap().display());
+    let printed = start_n1(elsewhere.path(), &[]);
+    assert!(printed.contains(&advice), "{printed}");
+    for printed in [start_n1(here.path(), &[]), start_n1(elsewhere.path(), &["--dir", up.dir.to_str().unwrap()])] {
+        assert!(!printed.contains("warning"), "{printed}");
+    }
+}
+
+#[test]
 fn without_restart_a_node_stays_down_until_it_is_started() {
     let dir = tempfile::tempdir().unwrap();
     let up = DevUp::start(&dir.path().join("bank"), &["--no-restart", "--no-http", "-n", "3"]).unwrap();
