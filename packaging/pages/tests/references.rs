@@ -104,7 +104,7 @@ fn shared_options(program: &Command) -> Vec<&Arg> {
 fn section(command: &Command, shared: &[&Arg]) -> String {
     let mut text = format!("\n### {}\n", full_name(command));
     let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
-    let mut summary = format!("{}.", about.trim_end_matches('.'));
+    let mut summary = sentences(&about);
     for alias in command.get_visible_aliases() {
         summary += &format!(" Alias: `{alias}`.");
     }
@@ -140,7 +140,7 @@ fn table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
 
 fn row(arg: &Arg) -> String {
     let help = arg.get_long_help().or(arg.get_help()).unwrap().to_string();
-    let mut meaning = format!("{}.", help.replace('\n', " ").trim_end_matches('.'));
+    let mut meaning = sentences(&help);
     if arg.get_action().takes_values() {
         let values = arg.get_possible_values();
         let values: Vec<String> = values.iter().map(|value| format!("`{}`", value.get_name())).collect();
@@ -156,6 +156,12 @@ fn row(arg: &Arg) -> String {
     }
     let short = arg.get_short().map(|letter| format!("`-{letter}`, ")).unwrap_or_default();
     format!("| {short}`{}` | {} |\n", arg.to_string().replace('|', "\\|"), meaning.replace('|', "\\|"))
+}
+
+/// Joins the paragraphs of a help text. clap drops the full stop of a summary.
+fn sentences(help: &str) -> String {
+    let paragraphs: Vec<String> = help.split("\n\n").map(|text| format!("{}.", text.trim_end_matches('.'))).collect();
+    paragraphs.join(" ").replace('\n', " ")
 }
 
 fn paragraph(text: &str) -> String {

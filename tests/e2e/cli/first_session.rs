@@ -53,7 +53,7 @@ impl Session {
 #[test]
 fn readme_session_prints_what_it_shows() {
     let Some(shell) = Session::start() else { return };
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
 
     let readme = std::fs::read_to_string(root.join("README.md")).unwrap();
     let (_, session) = readme.split_once("Open another terminal").unwrap();
@@ -63,7 +63,7 @@ fn readme_session_prints_what_it_shows() {
     for typed in typed.into_iter().filter(|typed| !typed.starts_with("alias")) {
         let mut lines = typed.lines();
         let command = lines.next().unwrap();
-                let (code, printed) = shell.run(command);
+        let (code, printed) = shell.run(command);
         let shown: Vec<&str> = lines.filter_map(|line| line.strip_prefix("    ")).collect();
         let refused = shown.iter().any(|line| line.starts_with("error:"));
         assert_eq!(code, if refused { 3 } else { 0 }, "{command}: {printed}");
