@@ -174,7 +174,10 @@ pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings:
     ];
     let unreachable = comparison.unreachable();
     if !unreachable.is_empty() {
-        lines.push(format!("These may be on {}. If you can start a member, do that instead.", listed(&unreachable)));
+        lines.push(format!(
+            "Such a payment may be on {}. If you can start a member, do that instead.",
+            listed(&unreachable)
+        ));
     }
     lines.push("First take the old cluster's machines out of the load balancer.\nThe plan:".to_owned());
     lines.extend(plan(comparison, members).iter().map(|step| format!("  - {step}")));
