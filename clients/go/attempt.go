@@ -68,7 +68,7 @@ func (a *attempt) untilTimeout() time.Duration {
 	return time.Until(a.deadline)
 }
 
-// probeIfDue sends no probe to a gateway that is answering other calls, and concurrent calls share their probes.
+// probeIfDue sends no probe to a gateway that is deciding other writes, and concurrent calls share their probes.
 func (a *attempt) probeIfDue() {
 	if interval := a.silentAfter() / 3; a.unheardFor() >= interval && a.link.probedAt.renew(interval) {
 		go a.probe()

@@ -81,6 +81,10 @@ func (g *gateways) send(ctx context.Context, request request, progress *progress
 		}
 		return mismatch, nil
 	}
+	// A gateway without a quorum still answers some reads, duplicates and invalid writes, so those end no silence.
+	if isWrite && response.hasNewOutcome() {
+		link.heardAt.mark()
+	}
 	isSuccess := response.isFromGateway && response.status < 300
 	if isSuccess && response.cluster == "" && link.passesHeader.Load() {
 		// The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
@@ -163,7 +167,6 @@ func (g *gateways) checkCluster(link *link, status int, cluster string) *respons
 // answered records a final response. The next call starts at its gateway, unless the current one answers too.
 func (g *gateways) answered(link *link, began time.Time, response *response) {
 	link.answeredAt.mark()
-	link.heardAt.mark()
 	// Callers that each followed their own last response would stay split between two gateways.
 	if g.current.Load().answeredAt.age() > time.Since(began) {
 		g.current.Store(link)

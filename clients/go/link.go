@@ -87,7 +87,7 @@ type link struct {
 	// authorization is a function so that printing a Client does not print its token.
 	authorization func() string
 	pool          *pool
-	// answeredAt is when it last answered a call. heardAt also counts the probes of waiting calls.
+	// answeredAt is when it last answered a call. heardAt is when a write or a probe last showed a quorum.
 	answeredAt, heardAt, probedAt moment
 	// isReported means that the log has a warning about it, and it has not answered since.
 	isReported atomic.Bool

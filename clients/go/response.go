@@ -80,6 +80,10 @@ func (r *reply) asError(status int) *Error {
 	return err
 }
 
+func (r *reply) isNewOutcome() bool {
+	return (r.Status < 300 || r.Status == http.StatusUnprocessableEntity) && !r.Duplicate
+}
+
 // decode returns false unless data is JSON. After a field of an unexpected type, the others are still decoded.
 func (r *reply) decode(data []byte) bool {
 	var syntax *json.SyntaxError
@@ -98,6 +102,14 @@ func (r *response) isTemporary() bool {
 	}
 	// A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
 	return !r.isFromGateway || slices.ContainsFunc(r.rows, func(row reply) bool { return row.Status >= 500 })
+}
+
+// hasNewOutcome reports whether a write, or a row of a batch, was committed or refused just now, which takes a quorum.
+func (r *response) hasNewOutcome() bool {
+	if len(r.rows) > 0 {
+		return r.isFromGateway && slices.ContainsFunc(r.rows, func(row reply) bool { return row.isNewOutcome() })
+	}
+	return r.isFromGateway && r.reply.isNewOutcome()
 }
 
 // isRejection reports whether this URL does not take the request, although another one may.

@@ -38,6 +38,13 @@ export const commands = {
     const signal = AbortSignal.timeout(seconds * 1000);
     await bank.transfer({ id, from: "payer", to, amount: "1", signal }).catch(() => {});
   },
+  async pay_while_polling(id, to, earlier) {
+    const payment = commands.pay(id, to, "1");
+    const ended = payment.then(() => true, () => true);
+    const pause = () => new Promise((resolve) => setTimeout(resolve, 50, false));
+    while (!(await Promise.race([ended, pause()]))) await bank.receipt(earlier);
+    return payment;
+  },
   async listen_impatiently(seconds) {
     await bank.events({ signal: AbortSignal.timeout(seconds * 1000) }).next();
   },

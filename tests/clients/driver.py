@@ -95,6 +95,14 @@ class Commands:
     async def pay_impatiently(self, id: str, to: str, seconds: float) -> None:
         await impatiently(lambda: self.bank.transfer("payer", to, 1, id=id), seconds)
 
+    async def pay_while_polling(self, id: str, to: str, earlier: str) -> bool:
+        """Asks for the receipt of an earlier payment every 50 ms, until this one has ended."""
+        paying = self.pay(id, to, "1") if IS_ASYNC else asyncio.to_thread(asyncio.run, self.pay(id, to, "1"))
+        payment = asyncio.ensure_future(paying)
+        while not (await asyncio.wait([payment], timeout=0.05))[0]:
+            await result(self.bank.receipt(earlier))
+        return payment.result()
+
     async def listen_impatiently(self, seconds: float) -> None:
         events = self.bank.events()
         await impatiently(events.__anext__ if IS_ASYNC else events.__next__, seconds)

@@ -118,7 +118,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if name in response.headers:
                 self.send_header(name, response.headers[name])
         self.end_headers()
-        if self.server.is_cut_off and self.command == "GET" and response.status == 200:
+        # A receipt proves itself, so it is never stale.
+        is_marked = self.command == "GET" and response.status == 200 and "/receipt" not in self.path
+        if self.server.is_cut_off and is_marked:
             marks = {"leader": None} if is_probe else {"stale": True}
             self.wfile.write(json.dumps(json.load(response) | marks).encode())
         if self.server.drip_s:

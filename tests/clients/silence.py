@@ -22,6 +22,14 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_sent_once)
 
+    def test_slow_gateway_keeps_its_reads(self) -> None:
+        def stays(timeout_s: float) -> bool:
+            slow, *others = self.three_proxies(timeout_s)
+            slow.delay_s = 0.6 * timeout_s
+            return self.call("read_concurrently", 4) is None and not any(each.paths for each in others)
+
+        self.assert_at_some_scale(stays)
+
     def test_late_response_of_a_gateway_that_was_left_still_counts(self) -> None:
         def succeeds(timeout_s: float) -> bool:
             left, slow = self.proxy(), self.proxy()
@@ -168,6 +176,19 @@ class Silence(Harness):
         def is_left(timeout_s: float) -> bool:
             self.connect(self.cut_off_proxy().url, self.cluster.url, timeout_s=timeout_s)
             return self.pays(within_s=timeout_s / 2)
+
+        self.assert_at_some_scale(is_left)
+
+    def test_answers_that_need_no_quorum_do_not_keep_a_payment_at_a_gateway_without_one(self) -> None:
+        self.bankctl("transfer", "payer", self.payee, "1", "--id", self.key("a"))
+
+        def is_left(timeout_s: float) -> bool:
+            cut_off = self.cut_off_proxy()
+            self.connect(cut_off.url, self.cluster.url, timeout_s=timeout_s)
+            start = time.monotonic()
+            reply = self.call("pay_while_polling", self.key(str(next(numbers))), self.payee, self.key("a"))
+            was_polled = any("/receipt" in path for path in cut_off.paths)
+            return reply is False and was_polled and time.monotonic() - start < 0.6 * timeout_s
 
         self.assert_at_some_scale(is_left)
 

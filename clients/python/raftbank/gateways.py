@@ -59,6 +59,9 @@ class Gateways:
             if is_write and response.code != OTHER_CLUSTER:
                 raise NoAnswer(mismatch.body["detail"])
             return mismatch
+        # A gateway without a quorum still answers some reads, duplicates and invalid writes, so those end no silence.
+        if is_write and response.has_new_outcome:
+            link.heard_at = time.monotonic()
         is_success = response.is_from_gateway and response.status < 300
         if is_success and not response.cluster and link in self._passing_header:
             # The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
@@ -89,7 +92,7 @@ class Gateways:
         if self.current.answered_at < began:
             self.current = link
         self._reported.discard(link)
-        link.answered_at = link.heard_at = time.monotonic()
+        link.answered_at = time.monotonic()
 
     def leave(self, failed: Link, reason: str) -> None:
         """The reason goes to the log, so it must not quote a request or a response."""

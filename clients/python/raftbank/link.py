@@ -78,7 +78,7 @@ class Link:
                          "User-Agent": "raftbank-python"}
         self._addresses = Addresses(self._endpoint, transport)
         self._times_closed = 0
-        # When it last answered a call, and when it last answered either a call or the probe of a waiting call.
+        # When it last answered a call, and when a write or a probe last showed that it reaches a quorum.
         self.answered_at = self.heard_at = -math.inf
         self.probed_at = -math.inf
 

@@ -68,6 +68,14 @@ class Response:
         return list(self.body.get("results", ()))
 
     @property
+    def has_new_outcome(self) -> bool:
+        """Whether a write, or a row of a batch, was committed or refused just now, which takes a quorum."""
+        for reply in self.rows or (self.body,):
+            if reply.get("status", 200) in (200, 201, 422) and not reply.get("duplicate"):
+                return self.is_from_gateway
+        return False
+
+    @property
     def is_temporary(self) -> bool:
         """Whether another attempt at the same URL may succeed."""
         if self.status < 300:

@@ -55,7 +55,7 @@ class WatchedAttempt(Attempt):
         return self._unheard_s() >= self._silent_s
 
     def claim_probe(self) -> bool:
-        """Concurrent calls share their probes, and send none to a gateway that is answering other calls."""
+        """Concurrent calls share their probes, and send none to a gateway that is deciding other writes."""
         if min(self._unheard_s(), time.monotonic() - self.link.probed_at) < self._silent_s / 3:
             return False
         self.link.probed_at = time.monotonic()

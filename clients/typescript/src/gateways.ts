@@ -2,7 +2,7 @@
 import { invalid } from "./inputs.js";
 import { Link, type Progress, type Request } from "./link.js";
 import {
-  CLUSTER_HEADER, clusterId, isRejection, isTemporary, OTHER_CLUSTER, readResponse, type Response,
+  CLUSTER_HEADER, clusterId, hasNewOutcome, isRejection, isTemporary, OTHER_CLUSTER, readResponse, type Response,
 } from "./response.js";
 import { NoResponse, NotSent } from "./transport.js";
 import type { BankOptions } from "./types.js";
@@ -45,6 +45,8 @@ export class Gateways {
     const mismatch = this.checkCluster(link, response.status, response.cluster);
     if (mismatch && isWrite && response.body.code !== OTHER_CLUSTER) throw new NoResponse(String(mismatch.body.detail));
     if (mismatch) return mismatch;
+    // A gateway without a quorum still answers some reads, duplicates and invalid writes, so those end no silence.
+    if (isWrite && hasNewOutcome(response)) link.heardAt = performance.now();
     const isSuccess = response.isFromGateway && response.status < 300;
     // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
     if (isSuccess && !response.cluster && this.#passingHeader.has(link)) this.#introduced.delete(link);

@@ -52,7 +52,7 @@ export class Progress {
 export class Link {
   /** When it last gave a call a final response. */
   answeredAt = -Infinity;
-  /** The same, or when a watch's probe last found it ready. */
+  /** When a write or a probe last showed that it reaches a quorum. */
   heardAt = -Infinity;
   /** When a watch last began to probe it. */
   probedAt = -Infinity;

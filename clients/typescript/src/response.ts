@@ -56,6 +56,12 @@ export function isStale(request: Request, { status, body }: Response): boolean {
   return body.stale === true && status < 300 && request.body === undefined && !request.isWitnessed;
 }
 
+/** Whether a write, or a row of a batch, was committed or refused just now, which takes a quorum. */
+export function hasNewOutcome(response: Response): boolean {
+  const isNew = ({ status = 200, duplicate }: Values) => (Number(status) < 300 || status === 422) && !duplicate;
+  return response.isFromGateway && (response.body.results ? rowsOf(response).some(isNew) : isNew(response.body));
+}
+
 /** For the log. It leaves out the body's text, which can quote the request. */
 export function statusLine(response: Response): string {
   const failedRow = rowsOf(response).find((row) => Number(row.status) >= 500);

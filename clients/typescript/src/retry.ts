@@ -206,7 +206,6 @@ export class Retries {
       return false;
     }
     link.answeredAt = performance.now();
-    link.heardAt = link.answeredAt;
     // Callers that each followed their own last response would stay split between two gateways.
     if (this.gateways.current.answeredAt < startedAt) this.gateways.current = link;
     // It may be a proxy's after all.

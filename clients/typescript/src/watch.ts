@@ -39,7 +39,7 @@ export class Watched extends Progress {
     return this.activeAt + (isOverloaded ? Math.max(usualMs, DEAD_MS) : usualMs);
   }
 
-  /** Concurrent calls share their probes, and send none to a gateway that is answering other calls. */
+  /** Concurrent calls share their probes, and send none to a gateway that is deciding other writes. */
   async probeIfDue(): Promise<void> {
     const now = performance.now();
     if (Math.min(this.#unheardMs(), now - this.link.probedAt) < this.silentMs / 3) return;

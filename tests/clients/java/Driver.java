@@ -178,6 +178,20 @@ public final class Driver {
     impatiently(seconds, () -> pay(id, to, 1));
   }
 
+  boolean payWhilePolling(String id, String to, String earlier) throws InterruptedException {
+    CompletableFuture<Boolean> payment =
+        CompletableFuture.supplyAsync(() -> pay(id, to, 1), task -> new Thread(task).start());
+    while (!payment.isDone()) {
+      bank.receipt(earlier);
+      Thread.sleep(50);
+    }
+    try {
+      return payment.join();
+    } catch (CompletionException failed) {
+      throw failed.getCause() instanceof BankException error ? error : failed;
+    }
+  }
+
   void listenImpatiently(double seconds) throws InterruptedException {
     impatiently(seconds, () -> bank.events(EventOptions.ALL).iterator().next());
   }

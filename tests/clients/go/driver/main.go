@@ -40,7 +40,7 @@ var commands = map[string]any{
 	"delay_connecting": delayConnecting, "skip_time": skipTime, "pay_after_freezing": payAfterFreezing,
 	"export": export, "subscribe": subscribe, "next_event": next,
 	"pay_with_headers": payWithHeaders, "statement": statement, "facts": facts, "is_stale": isStale,
-	"record_log": recordLog, "warnings": warnings,
+	"record_log": recordLog, "warnings": warnings, "pay_while_polling": payWhilePolling,
 	"expect_cluster": func(id string) { options.Cluster = id },
 	"close_soon":     func() { time.AfterFunc(100*time.Millisecond, bank.Close) },
 }
@@ -192,6 +192,23 @@ func payImpatiently(id, to string, patience float64) {
 	impatient, cancel := context.WithCancel(ctx)
 	defer time.AfterFunc(seconds(patience), cancel).Stop()
 	_, _ = bank.Transfer(impatient, id, raftbank.Transfer{From: "payer", To: to, Amount: "1"})
+}
+
+func payWhilePolling(id, to, earlier string) (isDuplicate bool, err error) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		isDuplicate, err = pay(id, to, "1")
+	}()
+	for {
+		select {
+		case <-ended:
+			return isDuplicate, err
+		case <-time.After(50 * time.Millisecond):
+			_, failure := bank.Receipt(ctx, earlier)
+			must(failure)
+		}
+	}
 }
 
 func listenImpatiently(patience float64) {

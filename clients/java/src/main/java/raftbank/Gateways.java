@@ -61,7 +61,10 @@ final class Gateways {
     }
     if (!response.isTemporary() && !response.isStale(attempt.request)) {
       link.answeredAt = System.nanoTime();
-      link.heardAt = link.answeredAt;
+    }
+    // A gateway without a quorum still answers some reads, duplicates and invalid writes, so those end no silence.
+    if (isWrite && response.hasNewOutcome()) {
+      link.heardAt = System.nanoTime();
     }
     if (response.isSuccess() && response.cluster() == null && passingHeader.contains(link)) {
       // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.

@@ -26,7 +26,7 @@ final class Link {
   final AtomicBoolean wasWarnedOf = new AtomicBoolean();
   /** When it last answered a call. */
   volatile long answeredAt = Gateways.longAgo();
-  /** The same, or when the probe of a waiting call last found it ready. */
+  /** When a write or a probe last showed that it reaches a quorum. */
   volatile long heardAt = Gateways.longAgo();
   final AtomicLong probedAt = new AtomicLong(Gateways.longAgo());
   final Pool pool;

@@ -122,6 +122,11 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return isMarked && isSuccess() && request.body() == null && !WITNESSED.matcher(request.target()).find();
   }
 
+  /** Whether a write, or a row of a batch, was committed or refused just now, which takes a quorum. */
+  boolean hasNewOutcome() {
+    return isFromGateway && (body.has("results") ? rows().stream().anyMatch(this::isNew) : isNew(body));
+  }
+
   boolean isOtherCluster() {
     return OTHER_CLUSTER.equals(Json.text(body, "code"));
   }
@@ -164,6 +169,11 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
         each.received(status, body, isFromGateway, wasSent, isFinal);
       }
     }
+  }
+
+  private boolean isNew(JsonObject reply) {
+    int status = statusOf(reply);
+    return (status < 300 || status == 422) && !"true".equals(Json.text(reply, "duplicate"));
   }
 
   private static boolean isOwn(Link.Request request, int status, JsonObject body, boolean namesCluster) {

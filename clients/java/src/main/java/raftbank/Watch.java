@@ -67,7 +67,7 @@ final class Watch implements Patience {
     return activeAt() + (isOverloaded ? Math.max(usual, DEAD_AFTER) : usual);
   }
 
-  /** Concurrent calls share their probes, and send none to a gateway that is answering other calls. */
+  /** Concurrent calls share their probes, and send none to a gateway that is deciding other writes. */
   void probeIfDue() {
     long now = System.nanoTime();
     long last = attempt.link.probedAt.get();
