@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 use raftbank_api::survivor::SurvivorReport;
 use raftbank_tests::cluster::network::cut;
 use raftbank_tests::cluster::{Cluster, Plan, name};
+use raftbank_tests::ctl::eventually;
 use raftbank_tests::terminal::Terminal;
 
 fn refound(cluster: &Cluster, node: usize, flags: &[&str]) -> Output {
@@ -49,6 +50,25 @@ async fn refound_beside_a_leader_needs_force() {
     let forced = refound(&cluster, stopped, &["--force"]);
     assert!(forced.status.success(), "{forced:?}");
     assert!(kept_directory(&cluster, stopped).exists(), "{forced:?}");
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
+async fn second_survivor_is_not_refounded() {
+    let (mut cluster, _) = cluster_of_three().await;
+    for node in 0..3 {
+        cluster.kill_node(node).unwrap();
+    }
+    let first = refound(&cluster, 0, &[]);
+    assert!(first.status.success(), "{first:?}");
+    cluster.kill_relay().unwrap();
+    std::fs::remove_file(cluster.file("relay").join("members")).unwrap();
+    cluster.start_relay().await.unwrap();
+    cluster.start_node(0).unwrap();
+    eventually("the relay serves the new cluster", || cluster.file("relay").join("members").exists());
+
+    assert_refused(&refound(&cluster, 1, &[]), "serves another cluster");
+    assert!(!kept_directory(&cluster, 1).exists());
 }
 
 #[tokio::test]

@@ -11,6 +11,8 @@ mod swap;
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
+use raftbank_api::RelayConnection;
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_consensus::Entry;
 use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId};
 use raftbank_os::time::{now_ms, utc_seconds};
@@ -65,10 +67,12 @@ pub fn refound(
         output::note(format_args!("warning: {note}"));
     }
     swap::check_movable(dir)?;
-    if let LeaderCheck::Probe(keys) = check
-        && let Some(sighting) = leader_probe::listen_as(config, keys, &member.meta, member.identity)?.sighting
-    {
-        object(config, &sighting)?;
+    if let LeaderCheck::Probe(keys) = check {
+        let heard = leader_probe::listen_as(config, keys, &member.meta, member.identity)?;
+        refuse_second_recovery(&heard.refusals)?;
+        if let Some(sighting) = &heard.sighting {
+            object(config, sighting)?;
+        }
     }
     let new = dir.join(swap::NEW);
     let mut survivor = Survivor::of(member).map_err(of_store)?;
@@ -158,6 +162,21 @@ fn summary(config: &Config, height: u64, identity: Hash, caller: Caller) -> Resu
          next: stop each surviving relay, delete the file `members` in its directory, and restart it. \
          Then start this node and add members with `bankctl cluster add`, which starts a relay here if none is left"
     ))
+}
+
+/// A relay that has this cluster's secret but another identity shows that another survivor was refounded.
+fn refuse_second_recovery(refusals: &[RelayConnection]) -> Result<(), Failure> {
+    for relay in refusals {
+        if relay.refused.as_deref().and_then(RelayProblem::of) == Some(RelayProblem::OtherCluster) {
+            return Err(Failure::Usage(format!(
+                "nothing was changed, because the relay at {} serves another cluster. This ledger has probably been \
+                 recovered there already, and a second recovery would fork it. Check with bankctl status on that \
+                 machine. If that cluster is older than this one, stop its relay, or add --force",
+                relay.address
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses because of a leader. If there only may be one, a person is asked and a script is warned.
