@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
+use raftbank_os::time::{now_ms, utc_seconds};
+
 use raftbank_os::file::{parent_dir, sync_dir};
 
 /// Follows the name of whatever is set aside, and precedes the time.
@@ -37,6 +39,11 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
+}
+
+/// The suffix for files that are set aside now.
+pub fn aside_suffix() -> String {
+    format!("{ASIDE}{}", utc_seconds(now_ms()).replace(['-', ':'], ""))
 }
 
 /// Moves a data directory within its file system, which takes no time and no space. Returns its new place.

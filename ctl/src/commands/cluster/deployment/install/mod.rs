@@ -202,6 +202,10 @@ async fn start<'a>(
 
     let mut restored = None;
     for (plan, record) in plans.iter().zip(&records) {
+        // A machine that has the cluster's secret may hold the key of a member that is still needed.
+        if plan.stage == Stage::Unused && !options.rebuild && plan.has_same_secret() == Some(true) {
+            plan.keep_old_key(&data_dir::aside_suffix())?;
+        }
         if plan.stage < Stage::Initialized {
             record.write(Stage::Started)?;
             restored = initialize(out, plan, options.restore.as_ref(), options.copy, lock).await?;

@@ -9,7 +9,7 @@ use raftbank_os::file::read_short_text;
 use raftbank_os::write::{Owner, replace_private};
 use raftbank_wire::admission::Secret;
 
-use super::data_dir::{entries, is_data};
+use super::data_dir::{entries, is_data, with_suffix};
 use super::instances::PlainNode;
 use super::record::Stage;
 use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
@@ -17,6 +17,7 @@ use crate::commands::cluster::deployment::config::ConfigFile;
 use crate::commands::cluster::deployment::systemd::NODE;
 use crate::failure::Failure;
 use crate::local::paths::{NodePaths, instances};
+use crate::output::note;
 
 /// An installation that the files on this machine allow.
 pub struct Plan<'a> {
@@ -195,6 +196,16 @@ impl<'a> Plan<'a> {
 
     fn join_file(&self) -> PathBuf {
         self.etc.join(format!("{}.join", self.bundle.node))
+    }
+
+    /// Copies the key file, even if the machine has no data, because the data disk may merely be unmounted.
+    pub fn keep_old_key(&self, suffix: &str) -> Result<(), Failure> {
+        if self.key_file.exists() {
+            let copy = with_suffix(&self.key_file, suffix);
+            fs::copy(&self.key_file, &copy).map_err(|error| unwritable(&copy, &error))?;
+            note(&format!("kept the old private key as {}", copy.display()));
+        }
+        Ok(())
     }
 
     /// The secrets are root's until `systemd-tmpfiles` has set their owners.

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use raftbank_client::NodeClient;
-use raftbank_os::time::{now_ms, utc_seconds};
 use raftbank_wire::inquiry::Inquiry;
 
-use super::data_dir::{ASIDE, entries, is_node_file, set_aside, with_suffix};
+use super::data_dir::{aside_suffix, entries, is_node_file, set_aside, with_suffix};
 use super::plan::Plan;
 use super::{Options, network};
 use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
@@ -69,7 +68,7 @@ pub(super) async fn clear(
     confirm_space(old.data_dir, options)?;
 
     old.stop().await?;
-    let suffix = format!("{ASIDE}{}", utc_seconds(now_ms()).replace(['-', ':'], ""));
+    let suffix = aside_suffix();
     let old_data = old.set_files_aside(plan, &suffix)?;
     leftovers.clear(bundle, inquiry, &suffix).await?;
     Ok(old_data)
@@ -247,11 +246,7 @@ impl<'a> OldMember<'a> {
 
     /// Copies the key and moves the data directory. Returns the new place of that directory, if there was one.
     fn set_files_aside(&self, plan: &Plan<'_>, suffix: &str) -> Result<Option<PathBuf>, Failure> {
-        // The key is kept even without data, because the data disk may merely be unmounted.
-        if plan.key_file.exists() {
-            let key = with_suffix(&plan.key_file, suffix);
-            fs::copy(&plan.key_file, &key).map_err(|error| unwritable(&key, &error))?;
-        }
+        plan.keep_old_key(suffix)?;
         // The new member needs an empty directory, whoever has left files there.
         let is_in_the_way = self.data_dir == plan.data_dir && entries(self.data_dir).next().is_some();
         if !self.has_files() && !is_in_the_way {

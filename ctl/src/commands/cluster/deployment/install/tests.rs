@@ -57,7 +57,7 @@ fn configuration_keeps_its_comments_and_the_operators_settings() {
     let read = |name: &str| fs::read_to_string(root.path().join("etc/raftbank").join(name)).unwrap();
     let expected = edited.replace("id = \"n1\"", "id = \"n2\"").replace("= []", "= [\"10.0.0.12:7400\"]");
     assert_eq!(read("raftbankd.toml").replace(&format!("{}/etc", root.path().display()), "/etc"), expected);
-    assert!(read("relayd.toml").contains("# The address that nodes connect to.\nlisten = \"10.0.0.12:7400\"\n"));
+    assert!(read("relayd.toml").contains("a free port and logs it.\nlisten = \"10.0.0.12:7400\"\n"));
     assert_eq!(read("httpd.toml"), include_str!("../../../../../../etc/httpd.toml"));
     assert_eq!(read("node.key").trim_end(), bundle.key);
 }
