@@ -96,9 +96,30 @@ half_refound_is_finished() {
   quietly as_root n1 'bankctl cluster recover --yes' && [ "$(cluster_id n1)" = "$new" ] && gateway_serves_new_cluster n1
 }
 
+old_keys_verify_old_backup() { quietly as_root n1 'bankctl backup verify /mnt/first --keys old-keys-*.txt'; }
+
+# As backup.md describes it for a restore that is abandoned.
+old_member_is_put_back() {
+  # shellcheck disable=SC2016 # expanded on the host
+  as_root n1 'rm -rf /etc/raftbank/unfinished-* /var/lib/raftbank/n1.restoring
+    data=$(ls -d /var/lib/raftbank/n1.old-* | tail -1)
+    for old in "$data" /etc/raftbank/{node.key,relay.secret}."${data##*.}"; do mv -T "$old" "${old%.old-*}" || exit; done
+    systemctl start raftbankd' && [ "$(cluster_id n1)" = "$1" ] && quietly as_root n1 'bankctl cluster recover --dry-run'
+}
+
+# The data disk is only unmounted, so an installation without --rebuild takes the machine for blank.
+unmounted_member_keeps_its_key() {
+  local key
+  key=$(as_root n3 'cat /etc/raftbank/node.key') || return 1
+  as_root n3 'systemctl stop raftbankd; mv /var/lib/raftbank/n3 /root/unmounted' &&
+    quietly as_root n1 'bankctl cluster add n3=10.77.0.13' && copy n1 n3 /root/n3.bundle && as_root n1 'rm n3.bundle' &&
+    quietly as_root n3 'bankctl cluster install n3.bundle' && is_voter n3 n3 &&
+    [[ $(as_root n3 'cat /etc/raftbank/node.key.old-*') == *"$key"* ]]
+}
+
 quorum_suite() {
   # shellcheck disable=SC2034 # read by logs
-  local HOSTS=$NODES
+  local HOSTS=$NODES second
   must "three blank hosts boot" blank_with_package n1 n2 n3
   must "a cluster of three is defined" new_cluster quorum n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13
   must "it is installed" in_parallel install_quorum_member n1 n2 n3
@@ -125,6 +146,7 @@ quorum_suite() {
   must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$OTHERS" "${REFOUND_STEPS[@]}"
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "its backup verifies" new_backup_verifies n1
+  check "the old keys are saved" old_keys_verify_old_backup
   check "a further run is refused" recover_is_refused n1 has_leader --yes
   must "n3 boots" eval 'up_again n3 && host wait n3 >/dev/null'
   check "it does not recover a second time" recover_is_refused n3 already_recovered --yes
@@ -136,6 +158,7 @@ quorum_suite() {
   check "n1 and n2 have the relays" until_true relays_are n3 10.77.0.1{1,2}
   check "doctor finds no problem" until_true doctor_is_content
   check "nothing is lost" nothing_lost n3
+  must "an installation keeps the key that it replaces" unmounted_member_keeps_its_key
 
   must "both machines with a relay are lost" blank_with_package n1 n2
   must "n3 recovers by the runbook" recovers_by_runbook
@@ -149,6 +172,11 @@ quorum_suite() {
   check "the backup of a cluster that was replaced is refused" recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
   must "the old cluster writes to the same directory last" old_backup_arrives_last
   check "the wrong keys file is noticed before anything changes" recover_is_refused n1 other_bank "--from-backup /mnt/first --keys /mnt/second.keys --yes"
+  second=$(cluster_id n1)
+  must "a restore fails after it has set n1 aside" killed_at n1 'writing the configuration' '--from-backup /mnt/second'
+  check "an older backup is still compared with n1" advises 'put that data back' \
+    recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
+  must "n1 can be put back" old_member_is_put_back "$second"
   must "n1 restores in place, although it is killed after each step" \
     killed_at_each_step n1 "$OTHERS --from-backup /mnt/second --keys /mnt/second.keys" "${RESTORE_STEPS[@]}"
   check "its old data is kept" as_root n1 'ls -d /var/lib/raftbank/n1.old-*/meta'

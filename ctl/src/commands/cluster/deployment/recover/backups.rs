@@ -27,7 +27,7 @@ pub fn find<'a>(named: impl Iterator<Item = &'a PathBuf>) -> Result<Vec<Source>,
             Ok(found) if found.is_empty() => {}
             Ok(_) => sources.extend(longest_in(&root)?),
             Err(error) => {
-                let place = Place::Backup { root: root.clone(), path: root };
+                let place = Place::Backup { path: root };
                 sources.push(Source::unreadable(place, error.to_string()));
             }
         }
@@ -63,7 +63,7 @@ fn longest_in(root: &Path) -> Result<Vec<Source>, Failure> {
     }
     let mut sources: Vec<Source> = Vec::new();
     for dir in dirs {
-        let mut source = read(root, &dir);
+        let mut source = read(&dir);
         let same = sources.iter().position(|other| other.cluster_id.is_some() && other.cluster_id == source.cluster_id);
         if let Some(earlier) = same.map(|index| sources.remove(index))
             && earlier.height() > source.height()
@@ -75,11 +75,11 @@ fn longest_in(root: &Path) -> Result<Vec<Source>, Failure> {
     Ok(sources)
 }
 
-fn read(root: &Path, dir: &Path) -> Source {
+fn read(dir: &Path) -> Source {
     // Commands take a directory for its newest backup, so an older backup directly in it goes by its first increment.
     let is_superseded = Backup::newest(dir).is_ok_and(|newest| newest != dir);
     let path = if is_superseded { dir.join("000001") } else { dir.to_owned() };
-    let place = Place::Backup { root: root.to_owned(), path };
+    let place = Place::Backup { path };
     let found = match End::of(dir) {
         Ok(found) => found,
         Err(error) => return Source::unreadable(place, error.to_string()),

@@ -18,9 +18,9 @@ pub enum Place {
     Own(String),
     /// Another member.
     Peer(String),
+    /// This machine's member, whose data an unfinished restore has set aside.
+    SetAside(String),
     Backup {
-        /// The directory that it was found in.
-        root: PathBuf,
         /// The path by which commands find this backup.
         path: PathBuf,
     },
@@ -100,7 +100,8 @@ impl Place {
     pub fn name(&self) -> String {
         match self {
             Self::Own(name) | Self::Peer(name) => name.clone(),
-            Self::Backup { path, .. } => format!("the backup {}", path.display()),
+            Self::SetAside(name) => format!("the old data of {name}"),
+            Self::Backup { path } => format!("the backup {}", path.display()),
         }
     }
 }
@@ -245,7 +246,7 @@ mod tests {
 
     fn backup(cluster_id: [u8; 32], height: u64) -> Source {
         Source {
-            place: Place::Backup { root: "b".into(), path: "b/1".into() },
+            place: Place::Backup { path: "b/1".into() },
             cluster_id: Some(cluster_id),
             ..peer("", Condition::Usable, height)
         }

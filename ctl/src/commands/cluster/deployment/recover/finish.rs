@@ -1,24 +1,22 @@
 //! The steps after the change of identity. Each looks at what is there, so all can be repeated.
 
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::fs::File;
+use std::path::Path;
 use std::time::Duration;
 
 use raftbank_api::relay_list::is_loopback;
 use raftbank_api::{MemberPart, StatusReply};
-use raftbank_client::bodies::KeysBody;
-use raftbank_client::{NodeClient, keys_of};
+use raftbank_client::NodeClient;
 
-use super::RecoverArgs;
 use super::comparison::Origin;
 use super::journal::Journal;
 use super::local_node::LocalNode;
 use super::members::{self, Members};
 use super::report::{self, Recovered};
+use super::{RecoverArgs, keys_files};
 use crate::commands::cluster::deployment::add::{self, NewMember, Purpose};
 use crate::commands::cluster::deployment::address::{Address, Placement};
-use crate::commands::cluster::deployment::bundle::{Bundle, Lifetime, NewFile};
+use crate::commands::cluster::deployment::bundle::{Bundle, Lifetime};
 use crate::commands::cluster::deployment::install;
 use crate::commands::cluster::deployment::relays::{self, Cluster, machine, member_list};
 use crate::commands::cluster::deployment::systemd::{self, BACKUP, GATEWAY, RELAY};
@@ -48,7 +46,7 @@ pub async fn run(context: &Context, args: &RecoverArgs, journal: &mut Journal, l
     if status.members.len() == 1 {
         list_own_relay(&client, &members).await?;
     }
-    let keys = save_keys(&status, &journal.dir)?;
+    let keys = keys_files::save_new(&status, &journal.dir)?;
     let mut bundles = Vec::new();
     for member in &members.others {
         let path = members::bundle_path(&journal.dir, member);
@@ -154,18 +152,6 @@ async fn own_address(node: &NodeClient, members: &Members) -> Result<Address, Fa
         Some(address) if members.others.is_empty() => Ok(address),
         _ => Ok(members.own_placement()?.address),
     }
-}
-
-/// The name keeps it apart from the old keys file, which old receipts and backups still need.
-fn save_keys(status: &StatusReply, dir: &Path) -> Result<PathBuf, Failure> {
-    let path = dir.join(format!("keys-{}.txt", hex::encode(&status.cluster_id[..4])));
-    if !path.exists() {
-        note(&format!("saving the new keys file as {}", path.display()));
-        NewFile::reserve(&path)?.write(&KeysBody::from(&keys_of(status)?).keys)?;
-    }
-    // The keys are public. A file system without modes may refuse this.
-    let _ = fs::set_permissions(&path, Permissions::from_mode(0o644));
-    Ok(path)
 }
 
 /// Returns the member's bundle, or `None` if it has been installed already.

@@ -147,7 +147,7 @@ pub async fn restore(
     lock: &File,
 ) -> Result<(), Failure> {
     let source = Source::whole(args.keys.clone(), args.from.clone());
-    let Place::Backup { path, .. } = backup else { unreachable!("the origin is a backup") };
+    let Place::Backup { path } = backup else { unreachable!("the origin is a backup") };
     let restore = Restore::for_recovery(path, &source, journal.command.clone())?;
     journal.bundle = Some(bundle.clone());
     journal.write()?;

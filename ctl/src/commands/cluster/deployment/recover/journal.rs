@@ -6,13 +6,15 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use raftbank_api::survivor::LogEnd;
 use raftbank_os::file::sync_dir;
 use raftbank_os::write::{Owner, replace_private};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::comparison::Comparison;
-use super::local_node::NodeState;
+use super::RecoverArgs;
+use super::comparison::{Comparison, Condition, Place, Source};
+use super::local_node::{LocalNode, NodeState};
 use crate::commands::cluster::deployment::address::Placement;
 use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
 use crate::commands::cluster::deployment::config::ETC;
@@ -36,6 +38,10 @@ pub struct Journal {
     pub time_ms: Option<u64>,
     /// The cluster of the data that this machine had at the confirmation.
     replaced_cluster: Option<String>,
+    /// The directory of `--from-backup`, without symbolic links.
+    from_backup: Option<PathBuf>,
+    /// The member that a restore replaces. If the restore fails, the next backup must be compared with it too.
+    replaced_member: Option<ReplacedMember>,
     /// The new cluster, once its node has started.
     pub cluster: Option<String>,
     /// This machine's bundle, for a restore.
@@ -47,12 +53,34 @@ pub struct Journal {
     pub restore_report: Option<Value>,
 }
 
+#[derive(Clone, Serialize, Deserialize)]
+struct ReplacedMember {
+    name: String,
+    cluster_id: [u8; 32],
+    end: LogEnd,
+}
+
+impl ReplacedMember {
+    fn of(source: &Source) -> Option<Self> {
+        match (&source.place, &source.condition) {
+            (Place::Own(name) | Place::SetAside(name), Condition::Usable) => {
+                Some(Self { name: name.clone(), cluster_id: source.cluster_id?, end: source.end? })
+            }
+            _ => None,
+        }
+    }
+}
+
+fn resolved(dir: &Path) -> PathBuf {
+    dir.canonicalize().unwrap_or_else(|_| dir.to_owned())
+}
+
 impl Journal {
     pub fn new(
-        command: String,
+        args: &RecoverArgs,
+        node: &LocalNode,
         comparison: &Comparison,
         state: &NodeState,
-        members: Vec<Placement>,
     ) -> Result<Self, Failure> {
         let dir = std::env::current_dir().map_err(|error| unwritable(Path::new("."), &error))?;
         let replaced_cluster = match state {
@@ -60,9 +88,11 @@ impl Journal {
             _ => None,
         };
         Ok(Self {
-            command,
+            command: args.command(node),
             dir,
-            members,
+            members: args.members.clone(),
+            from_backup: args.from_backup.as_deref().map(resolved),
+            replaced_member: comparison.others.iter().find_map(ReplacedMember::of),
             previous_cluster: hex::encode(comparison.cluster_id),
             height: comparison.end.height,
             time_ms: comparison.end.time_ms,
@@ -103,7 +133,30 @@ impl Journal {
 
     /// Whether the machine had no member that the recovery could read.
     pub fn is_blank_machine(&self) -> bool {
-        self.replaced_cluster.is_none() && self.old_data.is_none()
+        self.replaced_cluster.is_none() && self.replaced_member.is_none() && self.old_data.is_none()
+    }
+
+    /// The member that this machine had before the restore began.
+    pub fn set_aside_member(&self) -> Option<Source> {
+        let ReplacedMember { name, cluster_id, end } = self.replaced_member.clone()?;
+        let place = Place::SetAside(name);
+        Some(Source { place, condition: Condition::Usable, cluster_id: Some(cluster_id), end: Some(end) })
+    }
+
+    /// Once the new cluster exists, naming another backup cannot change its ledger.
+    pub fn check_source(&self, from_backup: Option<&Path>, unit: &str) -> Result<(), Failure> {
+        let Some(named) = from_backup else { return Ok(()) };
+        if self.from_backup == Some(resolved(named)) {
+            return Ok(());
+        }
+        let message = format!(
+            "nothing was changed: an interrupted recovery has already made a new cluster from another source, with the \
+             ledger up to block {}",
+            self.height
+        );
+        Err(Failure::usage("already_recovered", message)
+            .hint(format!("finish that recovery: {}", self.command))
+            .then(format!("to replace its ledger afterwards, run systemctl stop {unit}, and repeat this command")))
     }
 
     /// Whether this recovery has given the node its new identity. The journal of an abandoned recovery must not keep a
@@ -134,6 +187,20 @@ mod tests {
     fn node(cluster: u8, is_sole_voter: bool, leader: Option<&str>) -> NodeState {
         let leader = leader.map(str::to_owned);
         NodeState::Known(SurvivorReport { cluster_id: [cluster; 32], is_sole_voter, leader, ..Default::default() })
+    }
+
+    #[test]
+    fn interrupted_recovery_is_not_continued_with_another_backup() {
+        let from_member = Journal::default();
+        let from_backup = Journal { from_backup: Some("/no/backup".into()), ..Journal::default() };
+        let code = |journal: &Journal, named: Option<&str>| {
+            journal.check_source(named.map(Path::new), "raftbankd").err().map(|failure| failure.code)
+        };
+        assert_eq!(code(&from_member, None), None);
+        assert_eq!(code(&from_backup, None), None);
+        assert_eq!(code(&from_backup, Some("/no/backup")), None);
+        assert_eq!(code(&from_member, Some("/no/backup")).as_deref(), Some("already_recovered"));
+        assert_eq!(code(&from_backup, Some("/no/other")).as_deref(), Some("already_recovered"));
     }
 
     #[test]

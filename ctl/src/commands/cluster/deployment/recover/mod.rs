@@ -8,6 +8,7 @@ mod comparison;
 mod finish;
 mod founding;
 mod journal;
+mod keys_files;
 mod local_node;
 mod members;
 mod report;
@@ -106,6 +107,7 @@ pub async fn run(context: &Context, args: &RecoverArgs) -> Result<(), Failure> {
     }
     let mut journal = match earlier {
         Some(mut journal) if journal.is_founded(&state) => {
+            journal.check_source(args.from_backup.as_deref(), &node.unit)?;
             // The operator may have corrected an address.
             if !args.members.is_empty() {
                 journal.members.clone_from(&args.members);
@@ -137,7 +139,7 @@ async fn begin(
 ) -> Result<Option<Journal>, Failure> {
     let origin = if args.from_backup.is_some() { Origin::Backup } else { Origin::Member };
     let members = Members::of(&args.members, node, origin).await?;
-    let comparison = sources::gather(args, node, &state).await?;
+    let comparison = sources::gather(args, node, &state, earlier.as_ref()).await?;
     let refusal = comparison.objection().map(|objection| report::refusal(&objection, &comparison, node, &members));
     let mut warnings = comparison.warnings();
     warnings.extend(match origin {
@@ -162,7 +164,8 @@ async fn begin(
     confirm(args)?;
     note("recovering. If this is interrupted, run the same command again");
 
-    let mut journal = Journal::new(args.command(node), &comparison, &state, args.members.clone())?;
+    let mut journal = Journal::new(args, node, &comparison, &state)?;
+    keys_files::save_old(node, &journal).await?;
     match origin {
         Origin::Member => founding::refound(context.out, node, &mut journal, args.force).await?,
         Origin::Backup => {

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::comparison::{Comparison, Condition, Objection, Origin, Place, Source};
 use super::journal::Journal;
+use super::keys_files;
 use super::local_node::LocalNode;
 use super::members::{self, Members};
 use crate::commands::cluster::deployment::address::Placement;
@@ -72,7 +73,8 @@ pub fn show_sources(out: Out, comparison: &Comparison) {
         let name = match &source.place {
             Place::Own(name) => format!("{name}, on this machine"),
             Place::Peer(name) => name.clone(),
-            Place::Backup { root, .. } => root.display().to_string(),
+            Place::SetAside(name) => format!("{name}, set aside on this machine"),
+            Place::Backup { path } => path.display().to_string(),
         };
         rows.push([height, time, state(&source, comparison).to_owned(), name]);
     }
@@ -144,7 +146,11 @@ fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String
     let here = members::command(node.instance(), &members.others);
     match place {
         Place::Own(_) => vec![format!("recover from this machine's data instead: {here}")],
-        Place::Backup { path, .. } => vec![
+        Place::SetAside(_) => vec![
+            "use a backup that is at least as long, or put that data back (backup.md, If a restore is interrupted)"
+                .to_owned(),
+        ],
+        Place::Backup { path } => vec![
             format!("recover from that backup instead: {here} --from-backup {}", shell_path(path)),
             "add --keys FILE with your saved keys file, which shows that the backup was not forged".to_owned(),
         ],
@@ -198,10 +204,11 @@ fn plan(comparison: &Comparison, members: &Members) -> Vec<String> {
         },
         format!("start {own}, a relay and the gateway"),
     ];
+    steps.push("save the new keys file".to_owned());
     for Placement { name, address } in &members.others {
         steps.push(format!("add {name} on {}, and write {name}.bundle", address.host));
     }
-    steps.push("save the new keys file, and take a backup".to_owned());
+    steps.push("take a backup".to_owned());
     steps
 }
 
@@ -222,8 +229,8 @@ pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warni
             "time_ms": source.end.and_then(|end| end.time_ms),
         });
         match &source.place {
-            Place::Own(name) | Place::Peer(name) => row["member"] = name.as_str().into(),
-            Place::Backup { path, .. } => row["backup"] = path.to_string_lossy().into(),
+            Place::Own(name) | Place::Peer(name) | Place::SetAside(name) => row["member"] = name.as_str().into(),
+            Place::Backup { path } => row["backup"] = path.to_string_lossy().into(),
         }
         sources.push(row);
     }
@@ -293,8 +300,14 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
             "once all members vote, update the keys file, and send it to everyone who verifies receipts or runs a \
              witness:\nbankctl keys --since {keys} --out {keys}"
         ),
-        "copy the new backup off-site. Keep the old backups and the old keys file".to_owned(),
+        "copy the new backup off-site, and keep the old backups".to_owned(),
     ]);
+    let old_keys = keys_files::old_path(journal);
+    next.push(if old_keys.exists() {
+        format!("keep {}, which verifies old receipts", short_path(&old_keys))
+    } else {
+        "keep your old keys file, which verifies old receipts. An old backup has it as keys.txt".to_owned()
+    });
     next
 }
 

@@ -6,6 +6,7 @@ use raftbank_api::relay_problem::{RelayProblem, is_delisted};
 use raftbank_api::survivor::SurvivorReport;
 
 use super::comparison::{Comparison, Condition, OldCluster, Place, Source};
+use super::journal::Journal;
 use super::local_node::{LocalNode, NodeState};
 use super::{RecoverArgs, backups};
 use crate::commands::cluster::deployment::config::ETC;
@@ -15,7 +16,12 @@ use crate::local::recovery::unfinished_recovery;
 const USE_ANOTHER: &str = "run this command on another member, or recover from a backup with --from-backup DIR";
 
 /// Fails if the chosen source, or a backup that the operator has named, cannot be read.
-pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> Result<Comparison, Failure> {
+pub async fn gather(
+    args: &RecoverArgs,
+    node: &LocalNode,
+    state: &NodeState,
+    earlier: Option<&Journal>,
+) -> Result<Comparison, Failure> {
     let mut others = Vec::new();
     let mut old_cluster = OldCluster::Unknown;
     if let NodeState::Known(report) = state {
@@ -28,7 +34,7 @@ pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> 
         Some(root) => {
             let backup = backups::choose(root, args.keys.as_deref())?;
             others.retain(|source| *source != backup);
-            if let Some(own) = own {
+            if let Some(own) = own.or_else(|| earlier.and_then(Journal::set_aside_member)) {
                 others.insert(0, own);
             }
             Some(backup)
