@@ -98,16 +98,16 @@ impl Replacement<'_> {
         let new = find(seats, self.new)?;
         // A replacement in an odd number of voters leaves an even number halfway, whichever release has begun it.
         let is_halfway = successor.has_begun || voters(seats).count().is_multiple_of(2);
-        let Some(old) = find(seats, self.old) else {
+        if find(seats, self.old).is_none() {
             let would_grow = self.votes && new.part == MemberPart::Learner && !is_halfway;
             return would_grow.then_some(Objection::NoVacancy);
-        };
+        }
         let is_suitable = match new.part {
             MemberPart::Learner => true,
             MemberPart::Joining => self.votes,
             MemberPart::Voter => {
                 let is_newest = voters(seats).all(|voter| voter.number <= new.number);
-                let is_meant = is_halfway || is_newest && successor.is_named_by_key || !old.is_working;
+                let is_meant = is_halfway || is_newest && successor.is_named_by_key;
                 self.votes && !successor.is_founder && is_meant
             }
         };
@@ -235,7 +235,11 @@ mod tests {
         advance(&mut seats);
         assert_eq!(PLAN.objection(&seats, Successor::default()), Some(Objection::VotesAlready));
         seats[0].is_working = false;
-        assert_eq!(PLAN.objection(&seats, Successor::default()), None, "0.8.0 promoted first, and left no marker");
+        assert_eq!(
+            PLAN.objection(&seats, Successor::default()),
+            Some(Objection::VotesAlready),
+            "even for a dead voter"
+        );
         let founder = Successor { is_founder: true, ..Successor::default() };
         assert_eq!(PLAN.objection(&seats, founder), Some(Objection::VotesAlready));
 
