@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::MemberPart;
 
-/// A member stops working once a record or a disk probe has waited this long for it. Most clients give up after 5 s.
+/// A member stops working once a record or a disk probe has waited this long for it, or for an election timeout if
+/// that is longer. Most clients give up after 5 s.
 pub const LAG_MS_MAX: u64 = 3_000;
 
 /// What a leader knows about its cluster at one moment.

@@ -30,7 +30,7 @@ impl Node {
             Condition::Unreachable
         } else if silent_ticks * self.cx.config().tick_ms >= self.cx.election_ms().max(SILENCE_MS_MIN) {
             Condition::CutOff
-        } else if rules::stores_in_time(has_joined_term, self.overdue_ms(id, engine)) {
+        } else if rules::stores_in_time(has_joined_term, self.overdue_ms(id, engine), self.lag_limit_ms()) {
             Condition::Working
         } else {
             Condition::Behind
@@ -42,9 +42,14 @@ impl Node {
         let engine = self.engine.status();
         match self.condition(id, &engine) {
             Condition::Working => false,
-            Condition::Behind => self.overdue_ms(id, &engine) >= LAG_MS_MAX,
+            Condition::Behind => self.overdue_ms(id, &engine) >= self.lag_limit_ms(),
             _ => true,
         }
+    }
+
+    /// An operator who has set slow timers expects round trips or syncs that take that long.
+    fn lag_limit_ms(&self) -> u64 {
+        LAG_MS_MAX.max(self.cx.election_ms())
     }
 
     /// Returns the last of this leader's records that a member has synced.

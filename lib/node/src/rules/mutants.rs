@@ -157,8 +157,8 @@ pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
 
 // Working members.
 
-pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64) -> bool {
-    real::stores_in_time(has_stored_no_op, overdue_ms) || mutant!(HungVoterCounts)
+pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64, limit_ms: u64) -> bool {
+    real::stores_in_time(has_stored_no_op, overdue_ms, limit_ms) || mutant!(HungVoterCounts)
 }
 
 // Changes of the voters.

@@ -1,7 +1,6 @@
 //! The rules, as they ship.
 
 use raftbank_api::MemberVersion;
-use raftbank_api::member_health::LAG_MS_MAX;
 use raftbank_api::relay_list::RelayList;
 use raftbank_consensus::{Entry, Index, Record, Term};
 use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, LEVEL_SETTINGS, Members};
@@ -191,8 +190,8 @@ pub fn is_clone(shared: u64, common: u64, is_in_service: bool) -> bool {
 // Working members.
 
 /// A member keeps up if it has stored the leader's no-op, and no record or probe has waited for it for long.
-pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64) -> bool {
-    has_stored_no_op && overdue_ms < LAG_MS_MAX
+pub fn stores_in_time(has_stored_no_op: bool, overdue_ms: u64, limit_ms: u64) -> bool {
+    has_stored_no_op && overdue_ms < limit_ms
 }
 
 // Changes of the voters.

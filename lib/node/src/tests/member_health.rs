@@ -40,6 +40,26 @@ fn every_node_learns_that_a_voter_has_missed_a_single_record() {
 }
 
 #[test]
+fn slow_timers_allow_a_longer_lag() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    for node in 0..3 {
+        cluster.restart(node, |config| {
+            config.timers.election_ticks_min = 600;
+            config.timers.election_ticks_max = 800;
+        });
+    }
+    let leader = cluster.leader();
+    cluster.run_ms(1_000);
+    let slow = (leader + 1) % 3;
+    cluster.stall_syncs([slow]);
+    cluster.write(leader, "one", credit("alice", 1));
+    cluster.run_ms(7_000);
+    assert_eq!(condition(&cluster, leader, slow), Condition::Working);
+    cluster.run_ms(2_000);
+    assert_eq!(condition(&cluster, leader, slow), Condition::Behind);
+}
+
+#[test]
 fn followers_learn_that_their_leader_cannot_commit() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     cluster.stall_followers(leader);
