@@ -68,7 +68,8 @@ pub async fn confirm(args: &Args) -> Result<(), Failure> {
          export BANKCTL_SOCKET=$PWD/{DEV_DIR}\n  \
          export BANKCTL_SOCKET={installed}"
     ));
-    if prompt::is_declined("Go on with the installed ledger?", false) { Err(prompt::cancelled()) } else { Ok(()) }
+    let reads_input = matches!(args.command, BankCommand::Shell) || std::env::args_os().any(|word| word == "-");
+    if prompt::is_declined("Go on with the installed ledger?", reads_input) { Err(prompt::cancelled()) } else { Ok(()) }
 }
 
 #[cfg(test)]

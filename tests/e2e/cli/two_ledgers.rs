@@ -50,4 +50,9 @@ fn write_says_which_ledger_it_would_use() {
         assert_eq!(terminal.finish().unwrap().0, Some(exit_code));
     }
     installed.ctl("n1").json(&["balance", "asked"]).unwrap();
+
+    let mut piped = Terminal::start(&bankctl(dir, "put motd - </dev/null")).unwrap();
+    piped.expect("Go on with the installed ledger? [y/N] ").unwrap();
+    piped.press("\r").unwrap();
+    assert_eq!(piped.finish().unwrap().0, Some(4));
 }
