@@ -102,8 +102,9 @@ old_keys_verify_old_backup() { quietly as_root n1 'bankctl backup verify /mnt/fi
 old_member_is_put_back() {
   # shellcheck disable=SC2016 # expanded on the host
   as_root n1 'rm -rf /etc/raftbank/unfinished-* /var/lib/raftbank/n1.restoring
-    data=$(ls -d /var/lib/raftbank/n1.old-* | tail -1)
-    for old in "$data" /etc/raftbank/{node.key,relay.secret}."${data##*.}"; do mv -T "$old" "${old%.old-*}" || exit; done
+    for path in /var/lib/raftbank/n1 /etc/raftbank/node.key /etc/raftbank/relay.secret; do
+      mv -T "$(ls -d $path.old-* | tail -1)" $path || exit
+    done
     systemctl start raftbankd' && [ "$(cluster_id n1)" = "$1" ] && quietly as_root n1 'bankctl cluster recover --dry-run'
 }
 
@@ -173,7 +174,8 @@ quorum_suite() {
   must "the old cluster writes to the same directory last" old_backup_arrives_last
   check "the wrong keys file is noticed before anything changes" recover_is_refused n1 other_bank "--from-backup /mnt/first --keys /mnt/second.keys --yes"
   second=$(cluster_id n1)
-  must "a restore fails after it has set n1 aside" killed_at n1 'writing the configuration' '--from-backup /mnt/second'
+  must "a restore fails after it has set n1 aside" \
+    killed_at n1 'writing the configuration' '--from-backup /mnt/second --keys /mnt/second.keys'
   check "an older backup is still compared with n1" advises 'put that data back' \
     recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
   must "n1 can be put back" old_member_is_put_back "$second"
