@@ -78,16 +78,16 @@ async fn after_a_refound_the_history_begins_with_the_survivor() {
     for is_rekeyed in [true, false] {
         restart_after(&mut cluster, "--refound").await;
         std::fs::remove_dir_all(cluster.data(0).with_extension("data.before-refounding")).unwrap();
+        // The relay still serves the former identity.
+        cluster.kill_relay().unwrap();
+        std::fs::remove_file(cluster.file("relay").join("members")).unwrap();
+        cluster.start_relay().await.unwrap();
         let id = format!("survivor-{is_rekeyed}");
         pay(&ctl, &id);
         if is_rekeyed {
             let key = restart_after(&mut cluster, "--new-key").await;
             ctl.text(&["member", "rekey", "n1", &key]).unwrap();
         } else {
-            // It still serves the former identity.
-            cluster.kill_relay().unwrap();
-            std::fs::remove_file(cluster.file("relay").join("members")).unwrap();
-            cluster.start_relay().await.unwrap();
             cluster.add_member(0).await.unwrap();
         }
         let keys = Keys::parse(&history(&ctl)).unwrap();
