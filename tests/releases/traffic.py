@@ -45,9 +45,9 @@ transfer alice bob 1 --id socket-1
 reverse minibar --id socket-2
 post table --id socket-3
 """
-# `Status`, `Diagnose`, `Checkpoint`, `Queue`, `Relays`, `LeaderStatus`, `Consensus` and `Maintenance`:
-# their replies vary.
-VOLATILE_REQUESTS = {8, 9, 15, 23, 63, 66, 75, 76}
+# `Status`, `Diagnose`, `Checkpoint`, `Queue`, `Relays`, `LeaderStatus`, `Consensus`, `Maintenance` and
+# `LeaderReport`: their replies vary.
+VOLATILE_REQUESTS = {8, 9, 15, 23, 63, 66, 75, 76, 77}
 # `Block`. The reply differs too if the command has just made that block, whose header names the leader.
 BLOCK_REQUEST = 12
 # A frame after the handshake starts with an 8-byte id and one byte for its kind.
