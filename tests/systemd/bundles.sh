@@ -22,8 +22,9 @@ in_parallel() {
 blank() {
   local name
   for name in "$@"; do
-    if host root "$name" >/dev/null 2>&1; then host lose "$name" && disk_unmount "$name" || return 1; fi
-    disk_make "$name" && up_again "$name" || return 1
+    if host root "$name" >/dev/null 2>&1; then host lose "$name" || return 1; fi
+    # A host that was lost earlier has left its disk mounted.
+    disk_unmount "$name" && disk_make "$name" && up_again "$name" || return 1
   done
   for name in "$@"; do host wait "$name" >/dev/null || return 1; done
 }
