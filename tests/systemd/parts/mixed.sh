@@ -7,6 +7,7 @@ all_tolerate() {
   local name
   for name in "${@:2}"; do tolerates "$name" "$1" || { on "$name" bankctl status; return 1; }; done
 }
+calls_it_an_estimate() { on "$1" bankctl doctor | grep -o 'This is only an estimate'; }
 leads() { [ "$(leader)" = "$1" ]; }
 replaces_n3() { quietly on "$1" bankctl member replace n3 n4; }
 
@@ -26,6 +27,7 @@ mixed_round() {
   must "n4 is added as a standby" add_standby
   must "$leader leads" until_true ctl "$leader" lead "$leader"
   check "every member says that one voter can fail" until_true all_tolerate 1 n1 n2 n3 n4
+  [ "$leader" = n1 ] || check "n1 says that it lacks the leader's report" calls_it_an_estimate n1
 
   load_start "$follower"
   must "n3 is lost" host lose n3

@@ -21,6 +21,10 @@ use crate::words::{counted, listed};
 /// A verdict names at most this many voters that miss another.
 const BROKEN_LINKS_SHOWN: usize = 4;
 
+/// Follows a reassuring estimate. The number stays, because a rolling upgrade waits for it while old nodes still lead.
+const ESTIMATE_CAVEAT: &str = " This is only an estimate, because the leader's report is missing, as it is before \
+                               0.9.0. Run bankctl doctor on every voter before you stop one.";
+
 /// Whether the cluster takes payments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Availability {
@@ -216,12 +220,15 @@ impl Evidence<'_> {
             }
             tolerance = tolerance.min(spare);
         }
-        let outlook = match tolerance {
+        let mut outlook = match tolerance {
             0 if voters == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
             0 => "One more failure would stop payments.".to_owned(),
             _ if impaired.is_empty() => format!("{tolerance} of the {voters} voters can fail."),
             _ => format!("{} can fail.", counted(tolerance, "more voter")),
         };
+        if tolerance > 0 && node.report.is_none() {
+            outlook += ESTIMATE_CAVEAT;
+        }
         Verdict {
             availability: Availability::Available,
             fault_tolerance: Some(tolerance),

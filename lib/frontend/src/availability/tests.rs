@@ -24,7 +24,6 @@ fn with_finding(mut view: NodeView, check: &str) -> NodeView {
 #[test]
 fn cut_off_member_costs_tolerance_before_the_leader_has_noticed() {
     let healthy = Verdict::of(&[following("n1", "n2", ALL)], &[]);
-    assert_eq!(healthy.explanation, "n2 leads. 1 of the 3 voters can fail.");
     assert_eq!(healthy.fault_tolerance, Some(1));
     let verdict = Verdict::of(&[alone("n1"), following("n2", "n2", ALL), following("n3", "n2", ALL)], &[]);
     assert_eq!(verdict.explanation, "n2 leads. n1 is cut off. One more failure would stop payments.");
@@ -111,6 +110,15 @@ fn follower_passes_on_what_only_the_leader_knows() {
     assert_eq!(verdict.availability, Availability::Unavailable);
     let verdict = Verdict::of(&[informed(Condition::Working, |report| report.members[2].unheard = vec![2])], &[]);
     assert_eq!(verdict.explanation, "n1 leads. n3 does not hear n2. One more failure would stop payments.");
+}
+
+#[test]
+fn reassurance_without_the_leaders_report_is_called_an_estimate() {
+    let estimated = Verdict::of(&[following("n2", "n1", ALL)], &[]);
+    assert_eq!(estimated.explanation, format!("n1 leads. 1 of the 3 voters can fail.{ESTIMATE_CAVEAT}"));
+    assert_eq!(estimated.fault_tolerance, Some(1));
+    let reported = Verdict::of(&[informed(Condition::Working, |_| {})], &[]);
+    assert_eq!(reported.explanation, "n1 leads. 1 of the 3 voters can fail.");
 }
 
 #[test]
