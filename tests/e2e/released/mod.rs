@@ -44,6 +44,10 @@ mod pay_0_7_0;
 #[path = "../../releases/0.8.0/pay.rs"]
 mod pay_0_8_0;
 
+#[expect(dead_code, reason = "compiling it is the test")]
+#[path = "../../releases/0.9.0/pay.rs"]
+mod pay_0_9_0;
+
 /// So must every use of its functions and of the types in their signatures.
 #[rustfmt::skip]
 #[path = "../../releases/interface.rs"]
