@@ -107,7 +107,14 @@ impl World {
             // The leader refuses it now, but may have accepted an earlier attempt.
             NodeReply::Failed(ApiError { kind: FailKind::Refused, .. }) => {
                 task.unknown_attempts -= 1;
-                self.operator.task.take_if(|task| task.unknown_attempts == 0);
+                // A lost learner is never promoted, and replacing it must not wait for that.
+                let is_hopeless = match task.request.operation {
+                    Operation::Member(MemberChange::Promote { number }) => {
+                        self.machines.get(NodeId(number).position()).is_some_and(|machine| machine.gone)
+                    }
+                    _ => false,
+                };
+                self.operator.task.take_if(|task| task.unknown_attempts == 0 || is_hopeless);
             }
             _ => {}
         }
