@@ -110,7 +110,9 @@ fn check_finds_a_hung_disk_on_a_quiet_ledger_without_a_block() {
         };
         assert_eq!(check(&mut cluster, 0), [0_usize; 0]);
         cluster.stall_syncs([hung]);
-        assert_eq!(check(&mut cluster, 3_200), [hung]);
+        // A leader may resign just before it would answer. Its successor then needs two more seconds.
+        let wait_ms = if hung == leader { 5_200 } else { 3_200 };
+        assert_eq!(check(&mut cluster, wait_ms), [hung]);
         assert_eq!(cluster.status(leader).height, height);
     }
 }
@@ -134,7 +136,8 @@ fn voter_is_not_removed_if_the_quorum_would_need_a_hung_disk() {
         cluster.stall_syncs([if is_leader_hung { leader } else { (leader + 2) % 5 }]);
         let reply = cluster.change_members(leader, "remove", remove((leader + 3) % 5), false);
         assert_eq!(refusal_code(&reply), "no_majority_left");
-        assert!(is_committed(&cluster.execute(leader, "paid", credit("alice", 1))));
+        // Not at the leader, which resigns if its disk hangs.
+        assert!(is_committed(&cluster.execute((leader + 4) % 5, "paid", credit("alice", 1))));
     }
 }
 
