@@ -173,7 +173,13 @@ async fn clusters(
     chosen.extend(first_of(Corruption::OlderDirectory));
     chosen.extend(first_of(Corruption::PowerCut));
     // A cluster needs a template for each node.
-    chosen.retain(|number| damage(templates, options.seed, *number).template != SEALED);
+    let fits_cluster = |number: &u64| damage(templates, options.seed, *number).template != SEALED;
+    chosen.retain(fits_cluster);
+    // Whatever the sample holds, some nodes must rejoin and some must start on their own data.
+    for wanted in [Verdict::Refused, Verdict::NoEffect] {
+        let numbers = classified.iter().filter(|(_, (verdict, _))| *verdict == wanted).map(|(number, _)| *number);
+        chosen.extend(numbers.filter(fits_cluster).take(2));
+    }
     for (at, number) in chosen.iter().enumerate() {
         progress(&format!("{at} of {} damaged nodes recovered", chosen.len()));
         let damage = damage(templates, options.seed, *number);
