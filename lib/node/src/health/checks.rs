@@ -145,7 +145,9 @@ impl Node {
         if !self.leadership.is_leader() || is_advancing || engine.last_index <= engine.committed {
             return None;
         }
-        let behind = engine.peers.iter().filter(|peer| peer.matched < engine.last_index).map(|peer| peer.id);
+        let own = (engine.synced < engine.last_index).then_some(self.cx.id());
+        let others = engine.peers.iter().filter(|peer| peer.matched < engine.last_index).map(|peer| peer.id);
+        let behind = own.into_iter().chain(others);
         let message = format!(
             "the cluster is stalled: this node is the leader, and {} did not store its latest block",
             self.join_names(behind)

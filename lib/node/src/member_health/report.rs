@@ -150,7 +150,8 @@ impl Node {
         if monitor.published.as_ref().is_some_and(is_known) {
             return;
         }
-        for (id, peer) in self.peers.live(&self.cx).collect::<Vec<_>>() {
+        // A silent member may still hear its leader, and would take that for a working cluster.
+        for (id, peer) in self.peers.all() {
             if peer.answers_probes {
                 self.cx.send(id, Body::Report(report.clone()));
             }

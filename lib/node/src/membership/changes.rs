@@ -133,10 +133,8 @@ impl Node {
         is_ready: impl Fn(NodeId) -> bool,
         can_sign: impl Fn(NodeId) -> bool,
     ) -> Option<ApiError> {
-        // The previous change's signature may commit first, and the ledger would then accept this one.
         let before = self.chain.state().members();
-        let signed = before.with(&MemberChange::Signed { note: String::new() });
-        let after = signed.as_ref().unwrap_or(before).with(change).ok().filter(|after| after.unsigned().is_some())?;
+        let after = self.members_after(change)?;
         let absent = |members: &Members, counts: &dyn Fn(NodeId) -> bool| {
             let absent = members.voters().filter(|(number, _)| !counts(NodeId(*number)));
             absent
@@ -151,10 +149,6 @@ impl Node {
         if 2 * causes.len() >= after.voters().count() {
             return refused("the cluster would stall: it needs a quorum of the resulting voters", causes);
         }
-        if !self.can_elect_successor(&after, &is_ready) {
-            let cause = "too few of them reach each other".to_owned();
-            return refused("the cluster would stall: the resulting voters must elect a new leader", vec![cause]);
-        }
         let mut causes = absent(before, &can_sign);
         let keyless = before.get(self.cx.id().0).filter(|own| !self.cx.has_key(&own.key));
         causes.extend(keyless.map(|own| format!("{} does not hold its listed key", own.name)));
@@ -164,15 +158,31 @@ impl Node {
         refused("the change would stay unsigned: a quorum of the current voters must sign it", causes)
     }
 
-    /// A leader that removes itself leaves voters whose links to each other it has never depended on.
-    fn can_elect_successor(&self, after: &Members, is_ready: impl Fn(NodeId) -> bool) -> bool {
-        if after.get(self.cx.id().0).is_some() {
-            return true;
-        }
+    /// A leader that removes itself leaves voters whose links to each other it has never depended on. This refusal is
+    /// worth waiting out, because a voter that has just started has not heard the others' beacons yet.
+    pub(crate) fn succession_refusal(
+        &self,
+        change: &MemberChange,
+        is_ready: impl Fn(NodeId) -> bool,
+    ) -> Option<ApiError> {
+        let after = self.members_after(change).filter(|after| after.get(self.cx.id().0).is_none())?;
         let report = self.judge_members();
         let ready = after.voters().map(|(number, _)| number).filter(|number| is_ready(NodeId(*number)));
         let ready: Vec<_> = ready.filter_map(|number| report.member(number)).collect();
-        2 * largest_connected_group(&ready) > after.voters().count()
+        if 2 * largest_connected_group(&ready) > after.voters().count() {
+            return None;
+        }
+        let message = "the cluster would stall: the resulting voters must elect a new leader, but too few of them \
+                       reach each other";
+        Some(ApiError::new(FailKind::Refused, "no_majority_left", message))
+    }
+
+    /// Returns the members that a change would leave, if it is valid and changes the voters or their keys.
+    fn members_after(&self, change: &MemberChange) -> Option<Members> {
+        // The previous change's signature may commit first, and the ledger would then accept this one.
+        let before = self.chain.state().members();
+        let signed = before.with(&MemberChange::Signed { note: String::new() });
+        signed.as_ref().unwrap_or(before).with(change).ok().filter(|after| after.unsigned().is_some())
     }
 
     /// Says why a member does not count, in words that follow its name.

@@ -82,8 +82,10 @@ impl Node {
         };
         let has_passed = |id: NodeId| check.probe.is_some_and(|probe| self.has_passed(id, probe));
         let is_ready = |id: NodeId| rules::is_ready_to_vote(can_sign(id), has_passed(id));
-        let refusal =
-            self.promotion_refusal(change, is_ready).or_else(|| self.quorum_refusal(change, is_ready, can_sign));
+        let refusal = self
+            .promotion_refusal(change, is_ready)
+            .or_else(|| self.quorum_refusal(change, is_ready, can_sign))
+            .or_else(|| self.succession_refusal(change, is_ready));
         let Some(error) = refusal else { return Some(Ok(())) };
         // The client must get the verdict before its deadline.
         let available_ms = self.tracker.get(check.ticket)?.deadline_ms.saturating_sub(check.since_ms);

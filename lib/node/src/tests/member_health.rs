@@ -69,6 +69,30 @@ fn followers_learn_that_their_leader_cannot_commit() {
 }
 
 #[test]
+fn learner_that_the_leader_does_not_hear_still_learns_of_a_stall() {
+    let (mut cluster, leader, learner) = with_learner();
+    cluster.blocked.insert((learner, leader));
+    cluster.run_ms(8_000);
+    assert_eq!(condition(&cluster, learner, learner), Condition::Unreachable);
+
+    cluster.stall_followers(leader);
+    cluster.write(leader, "one", credit("alice", 1));
+    cluster.run_ms(1_500);
+    assert!(report(&cluster, learner).is_stalled);
+}
+
+#[test]
+fn stalled_commit_names_the_leader_if_its_own_disk_hangs() {
+    let (mut cluster, leader) = Cluster::pipelined(1);
+    cluster.stall_syncs([leader]);
+    cluster.write(leader, "one", credit("alice", 1));
+    cluster.run_ms(1_500);
+    let findings = cluster.node(leader).findings();
+    let finding = findings.iter().find(|finding| finding.check == "cluster.commit").unwrap();
+    assert!(finding.message.contains("and n1 did not store its latest block"), "{finding:?}");
+}
+
+#[test]
 fn link_that_is_cut_in_one_direction_shows_in_an_idle_cluster() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     let cut = (leader + 1) % 3;
@@ -147,6 +171,17 @@ fn leader_does_not_remove_itself_if_the_others_cannot_elect_a_successor() {
     cluster.blocked.insert(((leader + 1) % 3, (leader + 2) % 3));
     cluster.run_ms(3_000);
     assert_eq!(refusal_code(&cluster.change_members(leader, "remove", remove(leader), false)), "no_majority_left");
+}
+
+#[test]
+fn leader_that_removes_itself_waits_for_the_others_to_hear_each_other() {
+    let (mut cluster, leader) = Cluster::pipelined(3);
+    cluster.blocked.insert(((leader + 1) % 3, (leader + 2) % 3));
+    cluster.run_ms(3_000);
+    // As after a join, the link works, but no beacon has crossed it yet.
+    cluster.blocked.clear();
+    let reply = cluster.change_members(leader, "remove", remove(leader), false);
+    assert!(is_committed(&reply), "{reply:?}");
 }
 
 #[test]
