@@ -124,6 +124,4 @@ balancer_suite() {
   must "its disk hangs" fsfreeze --freeze "$(disk "$hung")"
   check "doctor finds that by itself, and exits" doctor_reports_stall "$hung"
   must "the disk recovers" fsfreeze --unfreeze "$(disk "$hung")"
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

@@ -101,6 +101,4 @@ copies_suite() {
   check "no copy has paid" refused grep -qx at-copy "$STAGE/ids"
 
   check "all machines are reverted together, and serve" revert_all
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

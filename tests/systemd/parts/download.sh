@@ -30,6 +30,4 @@ download_suite() {
   check "doctor is content" until_true machine_is_healthy
   must "all is back after a reboot" machine_reboots
   check "nothing is lost" nothing_lost n1
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

@@ -142,6 +142,4 @@ forks_suite() {
   payer_stop
   check "nothing is lost" nothing_lost n3
   check "every ledger verifies" verify_all
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

@@ -161,6 +161,4 @@ machine_suite() {
   check "a recovery needs the survivor's name" machine_refuses bad_argument 'recover n2=127.0.0.1 n3=127.0.0.1 --yes'
   must "n1 recovers, and the other two join" machine_recovers
   check "doctor is content" until_true machine_is_healthy
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

@@ -189,6 +189,4 @@ quorum_suite() {
   check "every ledger verifies" verify_all
   must "n2 and n3 stop again" each_host 'systemctl stop raftbankd' n2 n3
   check "a refound that was killed between two renames is finished" half_refound_is_finished
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

@@ -46,7 +46,6 @@ recovery_suite() {
   load_stop
   check "no payment has failed" load_sum
   check "no payment is lost" nothing_lost n4
-  rm -f "$STAGE/acknowledged" # later parts have another ledger
 
   # As on a member that has joined without a bundle.
   must "n4 has the relay secret only in its join file" as_root n4 'rm /etc/raftbank/relay.secret'

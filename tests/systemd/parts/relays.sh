@@ -180,6 +180,4 @@ relays_follow_members() {
   must "the command is repeated there" quietly on n3 bankctl cluster relays 10.77.0.12 10.77.0.21
   check "that stops the relay" refused on n3 systemctl is-active --quiet raftbank-relayd
   check "doctor is content with the relays" until_true no_relay_findings n1 n2 n3
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

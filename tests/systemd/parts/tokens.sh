@@ -135,6 +135,4 @@ tokens_suite() {
   must "staging: the restore lists production's tokens" staging_is_restored
   check "the tokens survive the restore" tokens_survive_the_restore
   check "staging: it has its own tokens, and production is unaffected" staging_has_its_own_tokens
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }

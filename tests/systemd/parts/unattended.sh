@@ -67,6 +67,4 @@ unattended_suite() {
   check "an upgrade does not recreate a deleted file" deleted_file_stays_deleted
   check "a purge keeps only the ledger and the record of bundles" purge_keeps_only_the_ledger
   check "a new installation gets the samples" samples_are_installed
-  # The next part has another ledger.
-  rm -f "$STAGE/acknowledged"
 }
