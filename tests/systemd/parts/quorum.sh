@@ -2,7 +2,7 @@
 # `bankctl cluster recover` after a lost quorum and after the loss of all machines: its refusals, a kill after each of its
 # steps, and the return of the old machines. Sourced by `run`.
 
-OTHERS="n2=10.77.0.12 n3=10.77.0.13"
+OTHER_MEMBERS="n2=10.77.0.12 n3=10.77.0.13"
 # The line that the command prints as it begins each step, and so after the step before.
 REFOUND_STEPS=('stopping raftbankd' 'making n1 the only' 'starting raftbankd' 'resetting raftbank-relayd'
   'starting raftbank-httpd' "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
@@ -127,7 +127,7 @@ quorum_suite() {
   must "it serves" until_true all_serve
   must "accounts are funded" quietly as_root n1 'bankctl open alice; bankctl open bob; bankctl deposit alice 100000'
   load_start n1
-  check "a working cluster is not recovered" recover_is_refused n1 has_leader "$OTHERS --yes"
+  check "a working cluster is not recovered" recover_is_refused n1 has_leader "$OTHER_MEMBERS --yes"
   must "n3 stops" on n3 systemctl stop raftbankd
   check "nor is it from a stopped member" recover_is_refused n3 has_leader --yes
   load_stop
@@ -143,8 +143,8 @@ quorum_suite() {
     recover_is_refused n3 source_behind '--backup /mnt/first --yes'
   must "n1 starts" on n1 systemctl start raftbankd
   must "n3 loses power" host crash n3
-  check "a script must pass --yes" recover_is_refused n1 not_confirmed "$OTHERS"
-  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$OTHERS" "${REFOUND_STEPS[@]}"
+  check "a script must pass --yes" recover_is_refused n1 not_confirmed "$OTHER_MEMBERS"
+  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$OTHER_MEMBERS" "${REFOUND_STEPS[@]}"
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "its backup verifies" new_backup_verifies n1
   check "the old keys are saved" old_keys_verify_old_backup
@@ -180,7 +180,7 @@ quorum_suite() {
     recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
   must "n1 can be put back" old_member_is_put_back "$second"
   must "n1 restores in place, although it is killed after each step" \
-    killed_at_each_step n1 "$OTHERS --from-backup /mnt/second --keys /mnt/second.keys" "${RESTORE_STEPS[@]}"
+    killed_at_each_step n1 "$OTHER_MEMBERS --from-backup /mnt/second --keys /mnt/second.keys" "${RESTORE_STEPS[@]}"
   check "its old data is kept" as_root n1 'ls -d /var/lib/raftbank/n1.old-*/meta'
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   must "the old machines join" eval 'take_bundle n1 n3 && take_bundle n1 n2'
