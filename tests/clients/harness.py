@@ -136,8 +136,11 @@ class Harness:
     def send(self, *command: object) -> None:
         print(json.dumps(command), file=self.driver.stdin, flush=True)
 
+    def has_replied(self, within_s: float = 0) -> bool:
+        return bool(select.select([self.driver.stdout], [], [], within_s)[0])
+
     def receive(self) -> Any:
-        if not select.select([self.driver.stdout], [], [], TIMEOUT_S)[0]:
+        if not self.has_replied(TIMEOUT_S):
             self.end_driver()
             self.fail("the client hangs")
         return json.loads(self.driver.stdout.readline())

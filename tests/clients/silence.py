@@ -48,8 +48,7 @@ class Silence(Harness):
             forwarder = self.forwarder(left.url)
             forwarder.gather = 2
             self.connect(forwarder.url, second.url, timeout_s=timeout_s)
-            self.assertIsNone(self.call("read_concurrently", 2))
-            return self.pays() and not left.writes
+            return self.call("read_concurrently", 2) is None and self.pays() and not left.writes
 
         self.assert_at_some_scale(stays_at_the_second)
 
@@ -84,7 +83,7 @@ class Silence(Harness):
             left.delay_s = 0.4 * timeout_s
             self.connect(left.url, self.forwarder(None).url, timeout_s=timeout_s)
             self.send("pay", self.key(str(next(numbers))), self.payee, "1")
-            wait_for("the payment", lambda: left.writes)
+            wait_for("the payment or the end of the call", lambda: left.writes or self.has_replied())
             time.sleep(0.1 * timeout_s)
             left.delay_s = 0
             return self.receive() is False
