@@ -18,6 +18,8 @@ ROUND_S_MAX = 15
 DISK_BYTES_PER_TRANSFER = 600
 # Each thread of `bankctl bench` numbers its transfers from a multiple of this.
 THREAD_IDS = 10**10
+# The shortest round, with its warm-up.
+ROUND_S_MIN = 2
 
 
 class Loader:
@@ -37,8 +39,13 @@ class Loader:
         """The blocks of all rounds, without those that other measurements wrote in between."""
         return [height for one in self.rounds for height in range(one["first_height"], one["last_height"] + 1)]
 
-    def grow(self, size: int) -> bool:
-        """Loads at least `size` transfers in all. Returns False if the disk is too short for that."""
+    def grow(self, size: int, paced: bool = False) -> bool:
+        """Loads at least `size` transfers in all. Returns False if the disk is too short for that.
+
+        At full speed, one round can exceed a small size many times. A paced load stays near the size, but its rate
+        says nothing about the node.
+        """
+        pace = ["--rate", math.ceil(size / self.options.batch / ROUND_S_MIN)] if paced else []
         while self.transfers < size:
             seconds = 1
             if self.rounds:
@@ -50,13 +57,13 @@ class Loader:
                 if free - rate * (seconds + 1) * DISK_BYTES_PER_TRANSFER < self.options.reserve_gb * 1e9:
                     say(f"the disk is short ({free / 1e9:.1f} GB free): stopping at {self.transfers:,} of {size:,}")
                     return False
-            self.round(seconds)
+            self.round(seconds, *pace)
         return True
 
-    def round(self, seconds: int) -> float:
+    def round(self, seconds: int, *flags: object) -> float:
         """Returns transfers per second."""
         load = ["--mode", "batch", "--batch", self.options.batch, "--clients", CLIENTS, "--skew", self.skew]
-        words = ["bench", "--yes", *load, "--accounts", self.options.accounts, "--seconds", seconds]
+        words = ["bench", "--yes", *load, *flags, "--accounts", self.options.accounts, "--seconds", seconds]
         before = self.cluster.height()
         report = self.cluster.ctl(*words, timeout_s=seconds + 60)
         if not report["throughput"]:

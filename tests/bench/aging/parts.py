@@ -30,6 +30,9 @@ DISK_BYTES_PER_BLOCK = 4_000
 BACKGROUND_PAYMENTS_PER_S = 500
 # Clients that attest back to back.
 ATTESTERS = 4
+# Up to this size, `reports` paces its load, so that a trial run stays small. A debug build on a busy machine cannot
+# serve several long statements at once within the gateway's timeout.
+PACED_MOVEMENTS_MAX = 10_000
 
 
 @dataclass
@@ -138,7 +141,7 @@ def long_reports(bench: Bench) -> None:
     options, attempt = argparse.Namespace(**vars(bench.options) | {"accounts": 2}), bench.results.attempt
     with bench.cluster() as cluster:
         loader = Loader(cluster, options)
-        loader.grow(options.movements)
+        loader.grow(options.movements, paced=options.movements <= PACED_MOVEMENTS_MAX)
         # Waits for the index, and starts from the memory of an idle node.
         cluster.ctl("history", queries.SUBJECT, "--limit", 1, timeout_s=BACKFILL_TIMEOUT_S)
         cluster.restart()

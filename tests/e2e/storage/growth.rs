@@ -64,6 +64,8 @@ fn extended_every_part_runs_at_a_tiny_size() -> Result<()> {
         let value = results.pointer(figure).and_then(Value::as_f64);
         ensure!(value.is_some_and(|value| value > 0.0), "{figure}: {results}");
     }
+    let movements = results.pointer("/reports/account/movements").and_then(Value::as_u64).context("movements")?;
+    ensure!((1_000..10_000).contains(&movements), "{movements} movements instead of about 1,000");
     // The benchmark infers the number of transfers from their ids; `verify` counts them.
     let count =
         |name: &str| results.pointer(&format!("/batches/1000/{name}")).and_then(Value::as_u64).context("a count");
