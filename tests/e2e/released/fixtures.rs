@@ -1,11 +1,15 @@
 //! Finds and reads the recorded files.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use raftbank_tests::binaries::workspace;
 use serde_json::Value;
+
+use super::cluster::succeed;
 
 /// The recorded clusters of each release.
 pub const CLUSTERS: [&str; 3] = ["raft", "paxos", "no-assets"];
@@ -15,21 +19,55 @@ pub fn sampled_clusters() -> impl Iterator<Item = &'static str> {
     CLUSTERS.into_iter().filter(|name| raftbank_tests::long() || *name != "paxos")
 }
 
-/// Runs a check on the directories of the oldest and the newest release, or with `RAFTBANK_LONG` on those of all.
+/// Every release with recorded clusters, oldest first, and the data format of its `raft` cluster. Format 3 has a layout
+/// of its own, and is tested in `migration.rs`.
+const RELEASES: [(&str, u32); 8] = [
+    ("0.2.0", 7),
+    ("0.3.0", 9),
+    ("0.4.0", 10),
+    ("0.5.0", 11),
+    ("0.6.0", 12),
+    ("0.7.0", 12),
+    ("0.8.0", 12),
+    ("0.9.0", 12),
+];
+
+/// Runs a check on the last release of each data format, or with `RAFTBANK_LONG` on all releases.
 pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
-    let entries = fs::read_dir(workspace().join("tests/releases"))?;
-    let mut releases = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<PathBuf>>>()?;
-    releases.retain(|path| path.join("messages.jsonl").exists());
-    ensure!(!releases.is_empty(), "tests/releases has no fixtures");
-    releases.sort_by_key(|release| version_of(release));
-    if !raftbank_tests::long() && releases.len() > 2 {
-        releases.drain(1..releases.len() - 1);
+    for same_format in RELEASES.chunk_by(|one, next| one.1 == next.1) {
+        let skipped = if raftbank_tests::long() { 0 } else { same_format.len() - 1 };
+        for (version, _) in &same_format[skipped..] {
+            check(&directory().join(version)).with_context(|| format!("release {version}"))?;
+        }
     }
-    releases.iter().try_for_each(|release| check(release).with_context(|| release.display().to_string()))
+    Ok(())
 }
 
-fn version_of(release: &Path) -> Vec<u32> {
-    release.file_name().unwrap().to_str().unwrap().split('.').map(|part| part.parse().unwrap()).collect()
+/// The directory of the newest release. Only it has recordings of flags, routes and metrics.
+pub fn newest_release() -> PathBuf {
+    directory().join(RELEASES[RELEASES.len() - 1].0)
+}
+
+pub fn directory() -> PathBuf {
+    workspace().join("tests/releases")
+}
+
+/// A release that is missing from the list, or listed with a wrong format, would silently go untested.
+#[test]
+fn every_recorded_release_is_listed_with_its_format() -> Result<()> {
+    let mut found = BTreeMap::new();
+    for entry in fs::read_dir(directory())? {
+        let entry = entry?;
+        let archive = entry.path().join("raft/cluster.tar.gz");
+        if archive.exists() {
+            let meta = succeed(Command::new("tar").arg("-xzOf").arg(archive).arg("n1.data/meta"))?.stdout;
+            // The format follows a magic of 8 bytes.
+            let format = u32::from_be_bytes(meta[8..12].try_into()?);
+            found.insert(entry.file_name().to_string_lossy().into_owned(), format);
+        }
+    }
+    assert_eq!(found, BTreeMap::from(RELEASES.map(|(version, format)| (version.to_owned(), format))));
+    Ok(())
 }
 
 /// Whether a release, or one of its clusters, is 0.4.0 or later, and so has feature level 3 and all that came with it.
