@@ -35,3 +35,5 @@ pub use sled_store::{
     Adopted, AdoptionError, AdoptionStep, Damage, DataDirCopy, DataDirView, Donor, Limits, OnAdoption, RawRows,
     Repairs, Salvage, ScrubPosition, SledReader, SledStore, ViewFiles, is_index_corrupt, of_index,
 };
+#[cfg(feature = "testing")]
+pub use zeros::writes_zeros;

@@ -48,13 +48,7 @@ pub(crate) struct Zeros {
 impl Zeros {
     /// Counts a sync of `bytes` to the file at `path`. Never waits.
     pub fn synced(&mut self, path: &Path, bytes: usize, spare_bytes: u64) {
-        self.bytes += bytes;
-        self.syncs += 1;
-        if self.bytes < LOOK_BYTES {
-            return;
-        }
-        let average = std::mem::take(&mut self.bytes) / std::mem::take(&mut self.syncs);
-        if average > COMMIT_BYTES_MAX {
+        if !self.is_due(bytes) {
             return;
         }
         if self.writer.is_none() {
@@ -65,6 +59,17 @@ impl Zeros {
             // If the channel is full, the thread has yet to look anyway.
             let _ = wake.try_send(spare_bytes);
         }
+    }
+
+    /// Counts a sync of `bytes`, and returns whether the thread should look at the file now.
+    fn is_due(&mut self, bytes: usize) -> bool {
+        self.bytes += bytes;
+        self.syncs += 1;
+        if self.bytes < LOOK_BYTES {
+            return false;
+        }
+        let average = std::mem::take(&mut self.bytes) / std::mem::take(&mut self.syncs);
+        average <= COMMIT_BYTES_MAX
     }
 }
 
@@ -78,9 +83,17 @@ impl Drop for Zeros {
     }
 }
 
+/// Whether the store writes zeros on the file system that holds `path`.
+///
+/// # Errors
+/// The path cannot be examined.
+pub fn writes_zeros(path: &Path) -> io::Result<bool> {
+    Ok(u32::try_from(rustix::fs::statfs(path)?.f_type).is_ok_and(|magic| OVERWRITING.contains(&magic)))
+}
+
 /// Returns `None` on a file system where zeros gain nothing.
 fn start(path: &Path) -> io::Result<Option<(SyncSender<u64>, JoinHandle<()>)>> {
-    if !u32::try_from(rustix::fs::statfs(path)?.f_type).is_ok_and(|magic| OVERWRITING.contains(&magic)) {
+    if !writes_zeros(path)? {
         return Ok(None);
     }
     let file = open(path)?;
@@ -201,15 +214,13 @@ mod tests {
     }
 
     #[test]
-    fn large_commits_get_no_zeros() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("db");
-        std::fs::write(&path, "data").unwrap();
-        let mut zeros = Zeros::default();
-        for _ in 0..100 {
-            zeros.synced(&path, COMMIT_BYTES_MAX + 1, 0);
-        }
-        drop(zeros);
-        assert_eq!(path.metadata().unwrap().len(), 4);
+    fn only_small_commits_get_zeros() {
+        let looks = |bytes| {
+            let mut zeros = Zeros::default();
+            (0..100).filter(|_| zeros.is_due(bytes)).count()
+        };
+        assert_eq!(looks(LOOK_BYTES / 4), 25);
+        assert_eq!(looks(COMMIT_BYTES_MAX), 100);
+        assert_eq!(looks(COMMIT_BYTES_MAX + 1), 0);
     }
 }

@@ -186,13 +186,19 @@ fn old_active_range_is_rejected_even_with_its_watermark() {
 
 #[test]
 fn sealed_range_keeps_no_zeros() {
+    // The system's temporary directory is often in memory or on an overlay, which get no zeros.
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    if !raftbank_store::writes_zeros(dir.path()).unwrap() {
+        return raftbank_os::skipped("the store writes zeros only on ext4 and XFS, and target/ is on neither");
+    }
     let limits = Limits { range_bytes: 640 << 10, ..Limits::default() };
     let mut chain = common::ModelLog::new();
     for _ in 0..420 {
         let request = chain.put("key", 3_000);
         chain.block(1, vec![request]);
     }
-    let dir = aged::directory(limits, &chain, chain.last_index());
+    SledStore::create(dir.path(), &common::meta(), &common::genesis()).unwrap();
+    aged::run(dir.path(), limits, &chain, chain.last_index(), drop).unwrap();
     // A start has filled the first range's segment.
     let file = fs::read(ranges(dir.path())[1].join("db")).unwrap();
     let zeros = file.iter().rev().take_while(|byte| **byte == 0).count();

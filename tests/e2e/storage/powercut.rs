@@ -42,7 +42,7 @@ async fn power_cuts_lose_writes_without_fsync() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
+#[ignore = "slow, guards a guarantee"]
 async fn nothing_is_lost_in_power_cuts_while_zeros_are_written() {
     let Some(report) = cut(Options { during_zeros: true, ..options(if long() { 10 } else { 3 }, 2) }).await else {
         return;
