@@ -19,7 +19,7 @@ test:
 # Check formatting; run clippy, rustdoc and the Python, shell and JavaScript linters
 lint:
     cargo fmt --all --check
-    cargo clippy --workspace --all-targets --features samples -- -D warnings
+    cargo clippy --workspace --all-targets -- -D warnings
     RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
     .ci/lint
 

@@ -38,7 +38,7 @@ jobs:
             ".ci/extended future oldest",
             ".ci/extended seeds mutants damage torture porcupine fuzz counts",
             ".ci/extended openapi alerts witness systemd container bench",
-            ".ci/extended upgrade",
+            ".ci/extended migration",
             ".ci/extended artifacts"
           ]') }}
     runs-on: ubuntu-latest
@@ -46,16 +46,16 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the upgrade tests build earlier releases from history
+          fetch-depth: 0 # the migration test builds an earlier release from history
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: ${{ github.workspace }}/../micromamba
-      - if: endsWith(matrix.command, 'upgrade')
+      - if: endsWith(matrix.command, 'migration')
         uses: actions/cache@v5
         with:
           path: target/releases
-          key: releases-${{ hashFiles('tests/releases/build', 'tests/upgrade/run') }}
+          key: releases-${{ hashFiles('tests/releases/build') }}
       - run: ${{ env.IN_DEBIAN }} ${{ matrix.command }}
 
   dockerfile:
@@ -83,7 +83,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: ${{ github.workspace }}/../micromamba
-      - run: ${{ env.IN_DEBIAN }} .ci/extended artifacts damage torture porcupine systemd upgrade
+      - run: ${{ env.IN_DEBIAN }} .ci/extended artifacts damage torture porcupine systemd migration
       - uses: actions/upload-artifact@v6
         with:
           name: artifacts

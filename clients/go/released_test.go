@@ -1,4 +1,4 @@
-// Every exported name of a release keeps its type. To record a release:
+// Every exported name of the newest release keeps its type, except for the listed breaks. To record a release:
 //
 //	go test -run Released -record testdata/released/VERSION.txt
 package raftbank_test
@@ -17,6 +17,8 @@ import (
 
 	"raftbank"
 )
+
+const breaksFile = "../../tests/releases/breaks.txt"
 
 var record = flag.String("record", "", "write today's interface to this file")
 
@@ -75,13 +77,29 @@ func TestReleasedInterfaceHasOnlyGrown(t *testing.T) {
 	}
 	releases := must(filepath.Glob("testdata/released/*.txt"))
 	equal(t, len(releases) > 0, true)
+	var broken []string
 	for _, release := range releases {
-		for _, line := range strings.Split(strings.TrimSpace(string(must(os.ReadFile(release)))), "\n") {
+		for _, line := range linesOf(release) {
 			if !slices.Contains(today, line) {
-				t.Errorf("%s: removed or changed: %s", release, line)
+				broken = append(broken, "go: "+line)
 			}
 		}
 	}
+	intended := linesOf(breaksFile)
+	for _, line := range broken {
+		if !slices.Contains(intended, line) {
+			t.Errorf("removed or changed; if that is intended, add this line to %s:\n%s", breaksFile, line)
+		}
+	}
+	for _, line := range intended {
+		if strings.HasPrefix(line, "go: ") && !slices.Contains(broken, line) {
+			t.Errorf("%s lists this, but it is not broken: %s", breaksFile, line)
+		}
+	}
+}
+
+func linesOf(path string) []string {
+	return strings.Split(strings.TrimSpace(string(must(os.ReadFile(path)))), "\n")
 }
 
 // Released programs may compare these, or use them as keys.

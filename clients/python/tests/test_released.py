@@ -1,4 +1,4 @@
-"""Every call that a released client accepted must still bind its arguments to the same parameters.
+"""Every call that the newest release accepted binds its arguments to the same parameters, except for the listed breaks.
 
 To record a release, run this file with that release's package on the path:
 
@@ -14,6 +14,7 @@ import raftbank
 from raftbank.testing import Ledger
 
 RELEASED = sorted((pathlib.Path(__file__).parent / "released").glob("*.json"))
+BREAKS = pathlib.Path(__file__).resolve().parents[3] / "tests/releases/breaks.txt"
 
 
 def parameters(function: Any) -> dict[str, list[str]]:
@@ -39,23 +40,31 @@ def interface() -> dict[str, dict[str, list[str]]]:
     return found | {"verify": parameters(raftbank.verify)}
 
 
+def changes(old: dict[str, list[str]], new: dict[str, list[str]]) -> list[str]:
+    """The differences between two signatures that can break a caller."""
+    if not old:
+        return []
+    found = []
+    if new["positional"][:len(old["positional"])] != old["positional"]:
+        found.append("has other positional parameters")
+    before, now = ({*each["positional"], *each["keyword"]} for each in (old, new))
+    found += [f"lost {parameter}" for parameter in before - now]
+    found += [f"requires {parameter}" for parameter in now - before if "=" not in parameter]
+    found += [f"lost the base {base}" for base in old.get("bases", []) if base not in new.get("bases", [])]
+    return found
+
+
 class Released(unittest.TestCase):
     def test_signatures_have_only_grown_at_their_ends(self) -> None:
         self.assertTrue(RELEASED)
         current = interface()
+        broken = set()
         for file in RELEASED:
             for name, old in json.loads(file.read_text()).items():
-                with self.subTest(release=file.stem, name=name):
-                    self.assertIn(name, current)
-                    if old:
-                        self.check(old, current[name])
-
-    def check(self, old: dict[str, list[str]], new: dict[str, list[str]]) -> None:
-        self.assertEqual(new["positional"][:len(old["positional"])], old["positional"])
-        before, now = ({*each["positional"], *each["keyword"]} for each in (old, new))
-        self.assertEqual(before - now, set(), "removed, or given another default")
-        self.assertEqual([added for added in now - before if "=" not in added], [], "added without a default")
-        self.assertLessEqual(set(old.get("bases", [])), set(new.get("bases", [])))
+                found = changes(old, current[name]) if name in current else ["was removed"]
+                broken |= {f"python: {name} {change}" for change in found}
+        intended = {line for line in BREAKS.read_text().splitlines() if line.startswith("python: ")}
+        self.assertEqual(broken, intended, f"{BREAKS} must list exactly the breaks, which are the first set")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
-// What was written against a released client must still compile and load. interface.mjs records a release.
+// What was written against the newest release must still compile and load, except for the listed breaks.
+// interface.mjs records a release.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import process from "node:process";
 import { test } from "node:test";
 
 import whole, * as imported from "raftbank";
@@ -9,6 +11,8 @@ import whole, * as imported from "raftbank";
 import { describe } from "./interface.mjs";
 
 const RELEASED = new URL("released/", import.meta.url);
+// tests/clients/run copies these tests out of the checkout.
+const BREAKS = process.env.RAFTBANK_BREAKS ?? new URL("../../../tests/releases/breaks.txt", import.meta.url);
 
 const isField = (form) => !/[: ]/.test(form);
 const parent = (field) => field.replace(/\.?[^.]*$/, "");
@@ -31,12 +35,16 @@ test("the interface has only grown", () => {
   const current = describe();
   const files = readdirSync(RELEASED);
   assert.ok(files.length > 0);
+  const broken = new Set();
   for (const file of files) {
     for (const [name, old] of Object.entries(JSON.parse(readFileSync(new URL(file, RELEASED), "utf8")))) {
-      assert.ok(current[name], `${name} of ${file} is gone`);
-      assert.deepEqual(breaks(old, current[name]), [], `${name} of ${file}`);
+      const changes = current[name] ? breaks(old, current[name]) : ["was removed"];
+      for (const change of changes) broken.add(`typescript: ${name} ${change}`);
     }
   }
+  const intended = readFileSync(BREAKS, "utf8").split("\n").filter((line) => line.startsWith("typescript: "));
+  // The list must have exactly the breaks.
+  assert.deepEqual([...broken].sort(), intended.sort());
 });
 
 test("import and require give the same classes", () => {

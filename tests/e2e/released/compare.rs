@@ -2,8 +2,10 @@
 
 use std::mem::discriminant;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use serde_json::Value;
+
+use super::breaks::Found;
 
 /// Strings under these keys are for people, and may be reworded.
 const PROSE: [&str; 6] = ["description", "detail", "message", "remedy", "summary", "title"];
@@ -19,35 +21,59 @@ pub enum Match {
     Superset,
 }
 
-/// Fails with the path of the first released field that today's value lacks or contradicts.
+/// Fails with the path of each released field that today's value lacks or contradicts.
 pub fn compatible(released: &Value, today: &Value, mode: Match) -> Result<()> {
-    compare(released, today, mode, "")
+    let found = differences(released, today, mode);
+    ensure!(found.is_empty(), "{}", describe(&found));
+    Ok(())
 }
 
-fn compare(released: &Value, today: &Value, mode: Match, path: &str) -> Result<()> {
+/// The released fields that today's value lacks or contradicts, by their paths in the released value.
+pub fn differences(released: &Value, today: &Value, mode: Match) -> Found {
+    let mut found = Found::new();
+    compare(released, today, mode, "", &mut found);
+    found
+}
+
+pub fn describe(differences: &Found) -> String {
+    differences.iter().map(|(path, what)| format!("{path} {what}")).collect::<Vec<_>>().join("; ")
+}
+
+fn compare(released: &Value, today: &Value, mode: Match, path: &str, found: &mut Found) {
     match (released, today) {
-        (Value::Object(released), Value::Object(today)) => released.iter().try_for_each(|(key, old)| {
-            let Some(new) = today.get(key) else { bail!("{path}/{key} was removed") };
-            // `next` is advice in an error, where it is an array, and a cursor elsewhere.
-            let is_advice = old.is_array() && (key == "next" || key == "warnings");
-            let is_prose = is_advice || (old.is_string() && PROSE.contains(&key.as_str()));
-            compare(old, new, if is_prose { Match::Types } else { mode }, &format!("{path}/{key}"))
-        }),
+        (Value::Object(released), Value::Object(today)) => {
+            for (key, old) in released {
+                let path = format!("{path}/{key}");
+                let Some(new) = today.get(key) else {
+                    found.insert(path, "was removed".to_owned());
+                    continue;
+                };
+                // `next` is advice in an error, where it is an array, and a cursor elsewhere.
+                let is_advice = old.is_array() && (key == "next" || key == "warnings");
+                let is_prose = is_advice || (old.is_string() && PROSE.contains(&key.as_str()));
+                compare(old, new, if is_prose { Match::Types } else { mode }, &path, found);
+            }
+        }
         (Value::Array(released), Value::Array(today)) if mode == Match::Superset => {
-            let lost = released.iter().find(|old| today.iter().all(|new| compare(old, new, mode, path).is_err()));
-            lost.map_or(Ok(()), |lost| bail!("{path} no longer has {lost}"))
+            for (index, old) in released.iter().enumerate() {
+                if !today.iter().any(|new| differences(old, new, mode).is_empty()) {
+                    found.insert(format!("{path}/{index}"), format!("was {old}, and was removed or changed"));
+                }
+            }
+        }
+        (Value::Array(released), Value::Array(today)) if mode == Match::Values && released.len() != today.len() => {
+            found.insert(path.to_owned(), format!("had {} elements and has {}", released.len(), today.len()));
         }
         (Value::Array(released), Value::Array(today)) => {
-            let was = released.len();
-            let is = today.len();
-            ensure!(mode == Match::Types || was == is, "{path} had {was} elements and has {is}");
-            let mut pairs = released.iter().zip(today).enumerate();
-            pairs.try_for_each(|(index, (old, new))| compare(old, new, mode, &format!("{path}/{index}")))
+            for (index, (old, new)) in released.iter().zip(today).enumerate() {
+                compare(old, new, mode, &format!("{path}/{index}"), found);
+            }
         }
         _ => {
             let same_type = discriminant(released) == discriminant(today) || released.is_null() || today.is_null();
-            ensure!(released == today || (mode == Match::Types && same_type), "{path} was {released} and is {today}");
-            Ok(())
+            if released != today && !(mode == Match::Types && same_type) {
+                found.insert(path.to_owned(), format!("was {released} and is {today}"));
+            }
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use raftbank_api::{NodeReply, ReportRows};
 use serde_json::{Value, json};
 
 /// Corrects the released response to a request of `answers.jsonl`. CSV has been parsed into rows.
@@ -40,27 +39,6 @@ fn move_to_local_day(released: &mut Value) {
         }
         _ => {}
     }
-}
-
-/// The replacement of a reply in `socket.jsonl`, if it has one.
-pub fn corrected_reply(release: &Path, command: &Value, released: NodeReply) -> Option<NodeReply> {
-    if let NodeReply::Executed(mut reply) = released {
-        // 0.6.0 took the day in UTC of a hold for a value date.
-        reply.warnings.retain(|text| !text.ends_with("the payment stay, 2100-01-01"));
-        return release.ends_with("0.6.0").then_some(NodeReply::Executed(reply));
-    }
-    let NodeReply::Report(mut report) = released else { return None };
-    if let ReportRows::Postings { rows, .. } = &mut report.rows {
-        // As in `move_to_local_day`.
-        for row in rows.iter_mut().filter(|row| row.change == 0) {
-            row.request.day = 20_991_231;
-        }
-        return release.ends_with("0.6.0").then_some(NodeReply::Report(report));
-    }
-    let ReportRows::Statement(figures) = &mut report.rows else { return None };
-    // 0.4.0 did not count the declined `refund-minibar-too-much`.
-    figures.turnover.lines += 1;
-    (release.ends_with("0.4.0") && command == "statement cash:ada --limit 2").then_some(NodeReply::Report(report))
 }
 
 /// In 0.4.0, a declined adjustment and a declined refund were missing from their accounts' histories.

@@ -1,18 +1,20 @@
-//! Released data directories, genesis files, join files, relay lists, bundles and exports keep their meaning.
+//! Released data directories, genesis files, join files, relay lists, member lists, bundles and exports keep their
+//! meaning.
 
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
-use raftbank_api::{NodeReply, NodeRequest};
+use anyhow::{Context, Result, bail, ensure};
+use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
+use raftbank_ledger::Hash;
 use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::ctl::Ctl;
-use raftbank_wire::client::NodeConnection;
+use raftbank_wire::client::{Connection, NodeConnection};
 use serde_json::Value;
 
 use super::backups;
 use super::cluster::{NODES, Restored, succeed};
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5, text};
+use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5, json_lines, text};
 
 #[test]
 fn released_raft_cluster_resumes() -> Result<()> {
@@ -119,8 +121,13 @@ fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
             fs::remove_dir_all(cluster.file("n1.data"))?;
             // Most fixtures begin in 2100, which `--init` refuses. The cluster id is the hash of block 0.
             let report = cluster.daemon("raftbankd", "n1")?.arg("--check-config").output()?;
-            let hash = raftbank_ledger::Block::decode(&fs::read(cluster.file("block0.bin"))?)?.hash().to_string();
-            assert!(String::from_utf8_lossy(&report.stdout).contains(&hash), "{fixture}: {report:?}");
+            let export = json_lines(&cluster.file("export.jsonl"))?;
+            let hash = text(&export[0]["hash"])?;
+            assert!(String::from_utf8_lossy(&report.stdout).contains(hash), "{fixture}: {report:?}");
+            // The releases up to 0.9.0 have also recorded the block's bytes.
+            if let Ok(bytes) = fs::read(cluster.file("block0.bin")) {
+                assert_eq!(raftbank_ledger::Block::decode(&bytes)?.hash().to_string(), hash, "{fixture}");
+            }
         }
         Ok(())
     })
@@ -143,6 +150,26 @@ fn a_relay_list_is_read() -> Result<()> {
         fs::write(cluster.file("n1.data/relays"), with_checksum(&json))?;
         let reply = serde_json::to_value(start_and_ask(&mut cluster, &NodeRequest::Relays)?)?;
         assert_eq!(reply["Relays"]["list"]["version"], recorded["list"]["version"], "{reply}");
+        Ok(())
+    })
+}
+
+/// A relay that cannot read its file relearns the list from the nodes, so no node runs here.
+#[test]
+fn a_relays_member_list_is_read() -> Result<()> {
+    each_release(|release| {
+        let mut cluster = Restored::unpack(&release.join("raft"))?;
+        cluster.start_relay()?;
+        let reply = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            let relay = Connection::connect(cluster.file("relay.sock"), TIMEOUT).await?;
+            relay.call(&RelayRequest::Status, TIMEOUT).await
+        })?;
+        let RelayReply::Status(status) = reply else { bail!("{reply:?}") };
+        let block_0 = Hash(status.cluster_id.context("the relay knows no cluster")?).to_string();
+        assert_eq!(block_0, json_lines(&cluster.file("export.jsonl"))?[0]["hash"]);
+        for node in NODES {
+            assert!(status.members.iter().any(|member| member.id == node), "{node} is missing from {status:?}");
+        }
         Ok(())
     })
 }

@@ -98,9 +98,3 @@ pub fn text(value: &Value) -> Result<&str> {
 pub fn list(value: &Value) -> Result<&[Value]> {
     Ok(value.as_array().with_context(|| format!("{value} is not an array"))?)
 }
-
-/// Decodes a hexadecimal string.
-pub fn bytes(value: &Value) -> Result<Vec<u8>> {
-    let pairs = text(value)?.as_bytes().chunks(2);
-    pairs.map(|pair| Ok(u8::from_str_radix(str::from_utf8(pair)?, 16)?)).collect()
-}

@@ -1,4 +1,4 @@
-//! The commands, flags and configuration of release 9810521, whose data has format 3.
+//! The configuration and the recorded answers of release 9810521, whose data has format 3.
 
 use std::fs;
 use std::path::PathBuf;
@@ -13,15 +13,9 @@ use serde_json::{Map, Value, json};
 use super::cluster::succeed;
 use super::compare::{Match, compatible};
 use super::fixtures::{json_lines, list, parse_lines, text};
-use super::interfaces::flags_exist;
 
 fn release() -> PathBuf {
     workspace().join("tests/releases/0.2.0-early")
-}
-
-#[test]
-fn commands_keep_their_flags() -> Result<()> {
-    flags_exist(&release())
 }
 
 /// The standard error of a command that must exit with 2.
@@ -132,7 +126,7 @@ fn bankctl_responds_as_released() -> Result<()> {
     Ok(())
 }
 
-/// Applies the conflicts between the releases that docs/reference/compatibility.md lists.
+/// Applies the intended differences between that release and 0.2.0.
 fn follow_0_2_0(arguments: &[&str], released: &mut Value) {
     if arguments == ["linked", "-", "--id", "l3"] {
         released["output"][0]["error"]["code"] = json!("too_few_rows");

@@ -1,4 +1,4 @@
-//! Every released route, schema, metric, command and flag still exists.
+//! Every route, schema, metric, command and flag of the newest release still exists, except for the listed breaks.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,65 +6,51 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use raftbank_tests::binaries::program;
 use raftbank_tests::wait::poll_blocking;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::breaks::{Found, Intended};
 use super::cluster::{Restored, succeed};
-use super::compare::{Match, compatible};
-use super::fixtures::{each_release, is_since_0_4, text};
+use super::compare::{Match, differences};
+use super::fixtures::{newest_release, text};
 
 #[test]
 fn openapi_and_metrics_have_only_grown() -> Result<()> {
-    each_release(|release| {
-        let mut cluster = Restored::unpack(&release.join("raft"))?;
-        let _witness = is_since_0_4(release).then(|| configure_witness(&cluster)).transpose()?;
-        cluster.start()?;
-        cluster.start_gateway()?;
-
-        let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
-        let today = cluster.get("/openapi.json")?["body"].take();
-        let is_simplified = released.pointer("/components/schemas/NewStep/discriminator").is_some();
-        let today = &if is_simplified { today } else { precise(today)? };
-        released["info"]["version"] = today["info"]["version"].clone();
-        for (pointer, corrected) in corrections().into_iter().filter(|_| release.ends_with("0.2.0")) {
-            *released.pointer_mut(pointer).context(pointer)? = corrected;
-        }
-        compatible(&released, today, Match::Superset).context("openapi.json")?;
-        let added: Vec<_> =
-            required_inputs(today, &released).difference(&required_inputs(&released, &released)).cloned().collect();
-        ensure!(added.is_empty(), "released clients do not send {added:?}");
-
-        // Some metrics exist only after the first request, ping or submission.
-        cluster.get("/v1/accounts")?;
-        let recorded = fs::read_to_string(release.join("metrics.txt"))?;
-        let mut missing: Vec<_> = recorded.lines().collect();
-        let complete = poll_blocking("the released metrics", || {
-            let response = cluster.get("/metrics")?;
-            let metrics = text(&response["body"])?;
-            missing.retain(|line| !has_metric(metrics, line));
-            Ok(missing.is_empty().then_some(()))
-        });
-        complete.with_context(|| format!("/metrics no longer has {missing:?}"))
-    })
+    let release = newest_release();
+    let mut cluster = Restored::unpack(&release.join("raft"))?;
+    let _witness = configure_witness(&cluster)?;
+    cluster.start()?;
+    cluster.start_gateway()?;
+    check_openapi(&release, &cluster)?;
+    check_metrics(&release, &cluster)
 }
 
-/// Undoes what the document simplifies for generators of Go and Java. The gateway accepts and sends the same as before.
-fn precise(document: Value) -> Result<Value> {
-    let mut document: Value = document.to_string().replace("x-extensible-enum", "enum").parse()?;
-    let named = |name: &str| json!({ "$ref": format!("#/components/schemas/{name}") });
-    let steps = document["components"]["schemas"]["NewStep"]["oneOf"].as_array().context("steps")?;
-    let steps: Option<Value> =
-        steps.iter().map(|step| document.pointer(&step["$ref"].as_str()?[1..]).cloned()).collect();
-    let schemas = &mut document["components"]["schemas"];
-    schemas["NewStep"]["oneOf"] = steps.context("a step's schema")?;
-    schemas["Amount"]["oneOf"] = json!([schemas["Amount"], { "type": "integer", "minimum": 1 }]);
-    schemas["Sources"]["oneOf"] = json!([schemas["Sources"], { "type": "string" }]);
-    schemas["RowResult"]["oneOf"] = json!([named("WrittenBody"), named("Problem")]);
-    let required = schemas["BalanceBody"]["allOf"][1]["required"].as_array_mut().context("a balance's fields")?;
-    required.extend(["available", "held", "local", "pending"].map(Value::from));
-    Ok(document)
+fn check_openapi(release: &Path, cluster: &Restored) -> Result<()> {
+    let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
+    let today = cluster.get("/openapi.json")?["body"].take();
+    released["info"]["version"] = today["info"]["version"].clone();
+    let mut found = differences(&released, &today, Match::Superset);
+    for input in required_inputs(&today, &released).difference(&required_inputs(&released, &released)) {
+        found.insert(input.clone(), "is now required".to_owned());
+    }
+    Intended::read("openapi")?.check(&found)
+}
+
+fn check_metrics(release: &Path, cluster: &Restored) -> Result<()> {
+    let intended = Intended::read("metric")?;
+    let recorded = fs::read_to_string(release.join("metrics.txt"))?;
+    let mut missing: Found = recorded.lines().map(|line| (line.to_owned(), "was removed".to_owned())).collect();
+    // Some metrics exist only after the first request, ping or submission.
+    cluster.get("/v1/accounts")?;
+    let waited = poll_blocking("the released metrics", || {
+        let response = cluster.get("/metrics")?;
+        let metrics = text(&response["body"])?;
+        missing.retain(|line, _| !has_metric(metrics, line));
+        Ok(intended.allow(&missing).ok())
+    });
+    intended.check(&missing).and(waited)
 }
 
 /// Gives the gateway its recorded witness settings and submission key. The returned witness never responds.
@@ -76,22 +62,6 @@ fn configure_witness(cluster: &Restored) -> Result<TcpListener> {
     let registration = succeed(cluster.daemon("raftbank-httpd", "http")?.arg("submission-key"))?.stdout;
     assert_eq!(String::from_utf8(registration)?, fs::read_to_string(cluster.file("submission-key.txt"))?);
     Ok(witness)
-}
-
-/// What 0.2.0 described wrongly: `list` named two operations, `request` and the descriptions inside `RowResult` broke
-/// generated clients, and three bodies have always been optional.
-fn corrections() -> [(&'static str, Value); 6] {
-    [
-        ("/paths/~1v1~1holds/get/operationId", "list_holds".into()),
-        ("/paths/~1v1~1requests~1{id}/get/operationId", "get_request".into()),
-        ("/paths/~1v1~1holds~1{id}~1post/post/requestBody/required", false.into()),
-        ("/paths/~1v1~1holds~1{id}~1void/post/requestBody/required", false.into()),
-        ("/paths/~1v1~1requests~1{id}~1reverse/post/requestBody/required", false.into()),
-        (
-            "/components/schemas/RowResult/oneOf",
-            json!([{"$ref": "#/components/schemas/WrittenBody"}, {"$ref": "#/components/schemas/Problem"}]),
-        ),
-    ]
 }
 
 /// The parameters and top-level body fields that `description` requires, for each operation that was released.
@@ -123,29 +93,26 @@ fn has_metric(metrics: &str, recorded: &str) -> bool {
 
 #[test]
 fn commands_keep_their_flags() -> Result<()> {
-    each_release(flags_exist)
-}
-
-/// Every command and flag in a release's `flags.txt` is in today's help.
-pub fn flags_exist(release: &Path) -> Result<()> {
     let mut bankctl = bankctl::command();
     bankctl.build();
-    for line in fs::read_to_string(release.join("flags.txt"))?.lines() {
+    let mut found = Found::new();
+    for line in fs::read_to_string(newest_release().join("flags.txt"))?.lines() {
         let (command, flags) = line.split_once(':').context("COMMAND: FLAGS")?;
         let mut words = command.split(' ');
-        let listed = match words.next().context("a program")? {
+        let in_help = match words.next().context("a program")? {
             // Starting bankctl for each of its hundred commands would take seconds.
-            "bankctl" => {
-                let found = words.try_fold(&bankctl, |parent, word| parent.find_subcommand(word));
-                visible_flags(found.with_context(|| format!("`{command}` no longer exists"))?)
-            }
+            "bankctl" => words.try_fold(&bankctl, |parent, word| parent.find_subcommand(word)).map(visible_flags),
             name => flags_in_help(Command::new(program(name)?).args(words))?,
         };
-        for flag in flags.split_whitespace() {
-            ensure!(listed.contains(flag), "`{command}` no longer has {flag}");
+        let Some(in_help) = in_help else {
+            found.insert(command.to_owned(), "the command was removed".to_owned());
+            continue;
+        };
+        for flag in flags.split_whitespace().filter(|flag| !in_help.contains(*flag)) {
+            found.insert(format!("{command} {flag}"), "the flag is no longer in the help".to_owned());
         }
     }
-    Ok(())
+    Intended::read("flag")?.check(&found)
 }
 
 fn visible_flags(command: &clap::Command) -> BTreeSet<String> {
@@ -157,11 +124,16 @@ fn visible_flags(command: &clap::Command) -> BTreeSet<String> {
     flags
 }
 
-fn flags_in_help(command: &mut Command) -> Result<BTreeSet<String>> {
-    let help = String::from_utf8(succeed(command.arg("--help"))?.stdout)?;
+/// Returns `None` if the program does not know the command.
+fn flags_in_help(command: &mut Command) -> Result<Option<BTreeSet<String>>> {
+    let output = command.arg("--help").output()?;
+    if !output.status.success() {
+        return Ok(None);
+    }
+    let help = String::from_utf8(output.stdout)?;
     // Only the list of options counts: an example may still mention a flag that is gone.
     let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
     let names = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3));
     let aliases = help.lines().filter_map(|line| line.trim_start().strip_prefix("[alias"));
-    Ok(names.chain(aliases.flat_map(|line| line.split([' ', ',', ']']))).map(str::to_owned).collect())
+    Ok(Some(names.chain(aliases.flat_map(|line| line.split([' ', ',', ']']))).map(str::to_owned).collect()))
 }

@@ -8,10 +8,11 @@ use anyhow::{Context, Result, ensure};
 use raftbank_tests::cluster::PATIENCE;
 use serde_json::{Map, Value, json};
 
+use super::breaks::{Found, Intended};
 use super::cluster::Restored;
-use super::compare::{Match, compatible};
+use super::compare::{Match, describe, differences};
 use super::corrections::correct;
-use super::fixtures::{each_release, json_lines, list, parse_lines, text};
+use super::fixtures::{each_release, json_lines, list, newest_release, parse_lines, text};
 
 #[test]
 #[ignore = "slow"]
@@ -34,26 +35,73 @@ fn replay(fixture: &Path) -> Result<()> {
     let mut cluster = Restored::unpack(fixture)?;
     cluster.start()?;
     cluster.start_gateway()?;
-    let events = json_lines(&fixture.join("events.jsonl"))?;
-    compatible(&json!(events), &json!(read_events(&cluster, events.len())?), Match::Values).context("events")?;
+    let events = changed_events(&cluster, fixture)?;
+    let answers = changed_answers(&cluster, fixture)?;
 
+    let name = fixture.file_name().context("a cluster's name")?.to_string_lossy();
+    let intended_events = Intended::read("event")?;
+    let intended_answers = Intended::read(&format!("answer {name}"))?;
+    // Only the newest release has recorded every request, and only its Raft cluster every kind of event.
+    if fixture == newest_release().join("raft") {
+        intended_events.check(&events)?;
+    } else {
+        intended_events.allow(&events)?;
+    }
+    if fixture.starts_with(newest_release()) {
+        intended_answers.check(&answers)
+    } else {
+        intended_answers.allow(&answers)
+    }
+}
+
+/// The fields that have changed in any event.
+fn changed_events(cluster: &Restored, fixture: &Path) -> Result<Found> {
+    let released = json_lines(&fixture.join("events.jsonl"))?;
+    let mut found = Found::new();
+    for (old, new) in released.iter().zip(read_events(cluster, released.len())?) {
+        for (path, what) in differences(old, &new, Match::Values) {
+            found.entry(path).or_insert_with(|| format!("{what} at {}", old["cursor"]));
+        }
+    }
+    Ok(found)
+}
+
+/// The requests whose answers have changed.
+fn changed_answers(cluster: &Restored, fixture: &Path) -> Result<Found> {
+    let mut found = Found::new();
     for case in json_lines(&fixture.join("answers.jsonl"))? {
         let mut released = case["answer"].clone();
         let (request, today) = match case.get("bankctl") {
-            Some(arguments) => (arguments, run_bankctl(&cluster, arguments, &mut released)?),
-            None => (&case["http"], call_gateway(&cluster, &case)?),
+            Some(arguments) => (arguments, run_bankctl(cluster, arguments, &mut released)?),
+            None => (&case["http"], call_gateway(cluster, &case)?),
         };
         correct(fixture, request, &mut released);
-        let context = || format!("{request} answers {today}");
+        let mode = if case["exact"] == true { Match::Values } else { Match::Types };
+        let mut changes = differences(&released, &today, mode);
         for outcome in ["exit", "status", "content_type"] {
-            compatible(&released[outcome], &today[outcome], Match::Values).context(outcome).with_context(context)?;
+            if released[outcome] != today[outcome] {
+                changes.insert(format!("/{outcome}"), format!("was {}", released[outcome]));
+            }
         }
         let warns_of_date = |answer: &Value| answer.to_string().contains("refund's value date");
-        ensure!(warns_of_date(&today) == warns_of_date(&released), context());
-        let mode = if case["exact"] == true { Match::Values } else { Match::Types };
-        compatible(&released, &today, mode).with_context(context)?;
+        if warns_of_date(&today) != warns_of_date(&released) {
+            changes.insert("the warning about the value date".to_owned(), "differs".to_owned());
+        }
+        if !changes.is_empty() {
+            found.insert(name_of(&case)?, format!("{}; the answer is {today}", describe(&changes)));
+        }
     }
-    Ok(())
+    Ok(found)
+}
+
+/// A request as the list of breaks names it: a command line, or a method and a path with the idempotency key.
+fn name_of(case: &Value) -> Result<String> {
+    if let Some(arguments) = case.get("bankctl") {
+        let arguments = list(arguments)?.iter().map(text).collect::<Result<Vec<_>>>()?;
+        return Ok(format!("bankctl {}", arguments.join(" ")));
+    }
+    let request = text(&case["http"])?;
+    Ok(case["id"].as_str().map_or_else(|| request.to_owned(), |id| format!("{request} {id}")))
 }
 
 /// CSV, today's and the released one, becomes rows keyed by column, so that a new column counts as a new field.

@@ -12,9 +12,6 @@ build_packages() {
   fi
   # What is installed first and upgraded, and one whose programs are too old for this version's data.
   if [ -n "$OLD" ]; then cp "$OLD" "$STAGE/deb/old.deb"; else variant old "$(dpkg-deb -f "$STAGE/deb/new.deb" Version)~1"; fi || return 1
-  # Until its version is raised, a checkout has that of the last release.
-  local version; version=$(dpkg-deb -f "$STAGE/deb/new.deb" Version)
-  [ "$(dpkg-deb -f "$STAGE/deb/old.deb" Version)" != "$version" ] || variant new "$version+1" || return 1
   variant toolow 0.0.1 1 || return 1
   chmod -R a+rX "$STAGE/deb" && dpkg-deb -x "$STAGE/deb/new.deb" "$STAGE/package" || return 1
   dpkg-deb -f "$STAGE/deb/new.deb" Version Installed-Size | tr '\n' ' '
@@ -218,12 +215,9 @@ install_suite() {
   must "four hosts boot" boot
   must "the package is installed" install_everywhere
   check "nothing runs by itself" nothing_runs_by_itself
-  # With --old, the hosts have an older package, which lacks some of today's units.
-  if [ -z "$OLD" ]; then
-    check "systemd has nothing to say against the units" units_are_clean
-    for unit in $UNITS; do check "exposure of $unit" hardening_of "$unit"; done
-  fi
-  [ -n "$OLD" ] || check "status on a host where nothing is configured" unconfigured_status_helps
+  check "systemd has nothing to say against the units" units_are_clean
+  for unit in $UNITS; do check "exposure of $unit" hardening_of "$unit"; done
+  check "status on a host where nothing is configured" unconfigured_status_helps
   must "the relay starts" relay_starts
   must "the nodes are configured, and in the genesis file" found
   check "without a data folder the node fails once, with 2" fails_without_retry n1 2
@@ -237,8 +231,6 @@ install_suite() {
   check "the node reloads" reload n1 raftbankd
   check "the relay reloads" reload relay raftbank-relayd
   check "the target stops and starts" target_stops_and_starts
-  # What an older package need not have.
-  [ -z "$OLD" ] || return 0
   check "files and folders have their owners" files_have_their_owners
   check "the status line" status_line_says n1 raftbankd "term"
   check "the relay's status line" status_line_says relay raftbank-relayd "all 3 members"

@@ -120,7 +120,7 @@ machine_suite() {
   must "the trial package is built" build_trial_package
   must "README: three nodes are installed" readme_sets_up_the_machine trial
   must "README: money moves" machine_readme 2
-  must "the gateway serves" released_gateway_starts
+  must "the gateway serves" gateway_starts_for_load
   must "README: a partition and kill -9, under load" with_http_load machine under_load machine_readme 3
   check "only one node was killed" until_true only_n2_was_restarted
   check "doctor is content" until_true machine_is_healthy

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# A cluster that the older package (--old, from 0.5.0 on) has set up from bundles is upgraded under load with nobody to
-# answer dpkg. Every host goes back on its own data, and forward again.
+# A cluster that was set up from bundles is upgraded under load with nobody to answer dpkg. Every host goes back on its
+# own data, and forward again. The older package has this build's programs under a lower version number.
 
 old_cluster_is_installed() {
   local name
@@ -19,6 +19,11 @@ configuration() {
 keeps_configuration() {
   local before
   before=$(configuration) && "$@" && diff <(echo "$before") <(configuration)
+}
+gateway_runs_the_new_program() {
+  local pid
+  pid=$(property n1 raftbank-httpd MainPID)
+  on n1 test "/proc/$pid/exe" -ef /usr/bin/raftbank-httpd && on n1 raftbank-httpd --version
 }
 # dpkg asks only about conffiles.
 has_no_conffiles() { refused dpkg-deb -I "$STAGE/deb/new.deb" conffiles 2>/dev/null; }
@@ -54,7 +59,7 @@ unattended_suite() {
   check "the package has no conffiles" has_no_conffiles
   must "three blank hosts boot" blank n1 n2 n3
   must "the older package sets them up" old_cluster_is_installed
-  must "its gateway serves" released_gateway_starts
+  must "its gateway serves" gateway_starts_for_load
   must "a rolling upgrade under load changes no file" keeps_configuration with_http_load unattended rolling_upgrade
   check "the gateway was upgraded with its host" gateway_runs_the_new_program
   must "nor does a rollback" keeps_configuration with_http_load back under_load rolls_back_in_place

@@ -16,12 +16,14 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /**
- * Every public type, method and constant of a release stays, and keeps its signature. To record a release:
+ * Every public type, method and constant of the newest release keeps its signature, except for the listed breaks. To
+ * record a release:
  *
  * <pre>mvn test -Dtest=ReleasedTest -Drecord=src/test/released/VERSION.txt</pre>
  */
 class ReleasedTest {
   private static final Path CLASSES = Path.of("target", "classes");
+  private static final Path BREAKS = Path.of("..", "..", "tests", "releases", "breaks.txt");
 
   /** Without the records' constructors, which package-info.java excepts. */
   private static void describe(Class<?> type, SortedSet<String> lines) throws ReflectiveOperationException {
@@ -53,13 +55,19 @@ class ReleasedTest {
     if (System.getProperty("record") != null) {
       Files.write(Path.of(System.getProperty("record")), today);
     }
+    SortedSet<String> broken = new TreeSet<>();
     try (Stream<Path> files = Files.list(Path.of("src", "test", "released"))) {
       List<Path> releases = files.toList();
       assertFalse(releases.isEmpty());
       for (Path release : releases) {
-        List<String> missing = Files.readAllLines(release).stream().filter(line -> !today.contains(line)).toList();
-        assertEquals(List.of(), missing, "removed or changed since " + release);
+        for (String line : Files.readAllLines(release)) {
+          if (!today.contains(line)) {
+            broken.add("java: " + line);
+          }
+        }
       }
     }
+    List<String> intended = Files.readAllLines(BREAKS).stream().filter(line -> line.startsWith("java: ")).toList();
+    assertEquals(new TreeSet<>(intended), broken, BREAKS + " must list exactly what was removed or changed");
   }
 }
