@@ -105,6 +105,10 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
                 Ok(Err(AdmissionError::Frame(FrameError::Closed))) => {
                     tracing::debug!("{peer} disconnected during the handshake")
                 }
+                Ok(Err(error @ AdmissionError::Version { theirs })) => {
+                    hub.record_other_version(peer.ip().to_canonical(), theirs);
+                    tracing::warn!(%peer, "refused a node: {error}");
+                }
                 Ok(Err(error)) => tracing::warn!(%peer, "closing a connection without a response: {error}"),
                 Err(_) => tracing::warn!(%peer, "closing a connection without a response: the handshake timed out"),
             }

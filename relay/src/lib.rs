@@ -24,6 +24,7 @@ pub mod fuzzing;
 pub mod groups;
 pub mod hub;
 pub mod known;
+pub mod other_version;
 #[cfg(test)]
 mod properties;
 pub mod refusals;

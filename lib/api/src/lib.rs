@@ -1,9 +1,9 @@
 //! The request and response types of the node and relay Unix sockets.
 //!
 //! This crate only defines message shapes. Ledger requests and blocks travel in their canonical encoding, and names as
-//! plain text that the receiver validates. Released types are append-only, because the encoding is positional: a new
-//! variant goes at the end of its enum, a struct never gains a field, and a response uses only variants known at the
-//! request's feature level.
+//! plain text that the receiver validates. The encoding is positional, so only programs with the same
+//! `raftbank_wire::PROTOCOL_VERSION` exchange these types. A type that is also stored, such as the relay list, must stay
+//! readable.
 #![forbid(unsafe_code)]
 
 mod account_page;

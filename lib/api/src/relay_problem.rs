@@ -20,6 +20,12 @@ pub fn is_delisted(relays: &[crate::RelayConnection]) -> bool {
         .any(|why| RelayRefusal::of(why) == RelayRefusal::Delisted)
 }
 
+/// The first relay that has refused for this problem, and its message.
+pub fn refusal_for(relays: &[crate::RelayConnection], problem: RelayProblem) -> Option<(&str, &str)> {
+    let mut refusals = relays.iter().filter_map(|relay| Some((relay.address.as_str(), relay.refused.as_deref()?)));
+    refusals.find(|(_, why)| RelayProblem::of(why) == Some(problem))
+}
+
 /// The advice for a delisted node. A relay admits a removed voter until its removal is signed, but it is not trusted.
 pub const IF_REMOVED: &str = "run bankctl member on a current member. If it shows neither this node nor an unsigned \
                               change, stop this node and its relay with systemctl disable --now and their unit names. \
@@ -34,11 +40,13 @@ pub enum RelayProblem {
     StaleMembers,
     /// The relay keeps closing the connection after the first handshake message.
     WrongSecret,
+    /// The relay, or a node that tries to connect to it, uses another protocol version.
+    OtherVersion,
 }
 
 impl RelayProblem {
     /// All problems, most severe first.
-    pub const ALL: [Self; 3] = [Self::OtherCluster, Self::StaleMembers, Self::WrongSecret];
+    pub const ALL: [Self; 4] = [Self::OtherCluster, Self::OtherVersion, Self::StaleMembers, Self::WrongSecret];
 
     /// The problem that a message describes.
     pub fn of(message: &str) -> Option<Self> {
@@ -59,6 +67,7 @@ impl RelayProblem {
             Self::OtherCluster => "relay.cluster",
             Self::StaleMembers => "relay.members",
             Self::WrongSecret => "relay.secret",
+            Self::OtherVersion => "relay.version",
         }
     }
 
@@ -70,6 +79,12 @@ impl RelayProblem {
                  a restore or --refound, compare relay.addresses and genesis.toml on all nodes"
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
+            Self::OtherVersion => {
+                "install the same release on every machine, and restart its services (installation.md, \
+                                   Upgrade). Until then, the other release's members may be running unseen, so do not \
+                                   recover the cluster"
+                    .to_owned()
+            }
             // A restored cluster has a new secret too, and may have taken over the relay's address.
             Self::WrongSecret => format!(
                 "check relay.addresses, and run `bankctl status` on the relay's machine. If it shows another cluster, \

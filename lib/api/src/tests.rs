@@ -1,5 +1,5 @@
-//! Golden bytes for every variant. A failure here means that old and new programs are no longer compatible. Add
-//! variants and fields only together with a new protocol version.
+//! Golden bytes for every variant. They may change, but the first change after a release must raise the protocol
+//! version.
 #![allow(clippy::unwrap_used)]
 
 use std::fmt::Debug;

@@ -10,7 +10,10 @@ use snow::types::{Cipher, Dh, Hash, Random};
 use snow::{Builder, HandshakeState};
 
 /// Start of the Noise prologue. The cluster id, both member numbers and the session id follow.
-const PROLOGUE: &[u8] = b"raftbank channel 1";
+///
+/// The number is `raftbank_wire::PROTOCOL_VERSION`. Relays already refuse nodes of another version, but they are not
+/// trusted, so such nodes must also be unable to agree on keys.
+const PROLOGUE: &[u8] = b"raftbank channel 2";
 const PATTERN: &str = "Noise_KK_25519_AESGCM_SHA256";
 
 pub(crate) const INITIATION: u8 = 1;

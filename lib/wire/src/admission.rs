@@ -17,6 +17,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_codec::{decode, encode};
 use serde::{Deserialize, Serialize};
 use snow::{Builder, HandshakeState};
@@ -24,14 +25,13 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
+use crate::PROTOCOL_VERSION;
 use crate::faults::Faults;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, ReadTimeouts, read_frame};
 use crate::hello::Greeting;
 use crate::seal::Seal;
 
-/// Never changes, because released programs refuse any other. New abilities are new control frames
-/// ([`crate::control`]).
-const VERSION: u16 = 1;
+/// It has no version, because a peer of another version must be able to decrypt ours in order to report it.
 const PROLOGUE: &[u8] = b"raftbank relay";
 const PATTERN: &str = "Noise_XNpsk0_25519_AESGCM_SHA256";
 
@@ -100,6 +100,14 @@ pub struct Hello {
     pub faults: Faults,
 }
 
+impl Hello {
+    /// Whether the sender only wants to learn who else is running: an inquiry, or the probe of a stopped member. Their
+    /// lists have version 0, which no relay adopts.
+    pub fn is_probe(&self) -> bool {
+        self.roster.version == 0
+    }
+}
+
 /// The member list in the form that a relay needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Roster {
@@ -152,8 +160,8 @@ pub enum AdmissionError {
     Stranger,
     /// The peer uses another protocol version.
     #[error(
-        "the peer uses protocol version {theirs}, but this program uses version {VERSION}; run the same release \
-         on both"
+        "the peer uses protocol version {theirs}, but this program uses version {PROTOCOL_VERSION}; run the same \
+         release on both"
     )]
     Version {
         /// The peer's version.
@@ -162,6 +170,11 @@ pub enum AdmissionError {
     /// A message cannot be decoded.
     #[error("malformed handshake: {0}")]
     Malformed(#[from] raftbank_codec::CodecError),
+}
+
+/// Describes a `peer` of another protocol version, such as "the relay", as a [`RelayProblem`].
+pub fn other_version(peer: &str, theirs: u16) -> String {
+    RelayProblem::OtherVersion.message(&format!("{peer} uses protocol version {theirs} instead of {PROTOCOL_VERSION}"))
 }
 
 /// A cluster's id and members, as stored in a relay's data directory.
@@ -175,6 +188,8 @@ pub struct ClusterInfo {
 
 impl Greeting for ClusterInfo {
     const MAGIC: [u8; 8] = *b"rbnkbank";
+    /// The file's own version. Every release's file must stay readable, so its layout includes that of [`Roster`].
+    const VERSION: u16 = 1;
 }
 
 /// A connection during the handshake, with the timeout for each step.
@@ -216,7 +231,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Exchange<'_, S> {
 
     async fn receive_version(&mut self, handshake: &mut HandshakeState) -> Result<(), AdmissionError> {
         match <[u8; 2]>::try_from(self.receive(handshake).await?).map(u16::from_be_bytes) {
-            Ok(VERSION) => Ok(()),
+            Ok(PROTOCOL_VERSION) => Ok(()),
             Ok(theirs) => Err(AdmissionError::Version { theirs }),
             Err(_) => Err(AdmissionError::Stranger),
         }
@@ -242,7 +257,7 @@ pub async fn ask(
     let mut exchange = Exchange { stream, limit };
     let handshake = builder(secret).local_private_key(key).and_then(Builder::build_initiator);
     let mut handshake = handshake.expect("the secret and the key are there");
-    exchange.send(&mut handshake, &VERSION.to_be_bytes()).await?;
+    exchange.send(&mut handshake, &PROTOCOL_VERSION.to_be_bytes()).await?;
     // A relay hangs up on a first message that it cannot decrypt.
     exchange.receive_version(&mut handshake).await.map_err(|error| match error {
         AdmissionError::Frame(FrameError::Closed) => AdmissionError::Stranger,
@@ -280,7 +295,7 @@ pub async fn listen(
     let version = exchange.receive_version(&mut handshake).await;
     if matches!(version, Ok(()) | Err(AdmissionError::Version { .. })) {
         // A peer that has the secret may learn which version to install.
-        exchange.send(&mut handshake, &VERSION.to_be_bytes()).await?;
+        exchange.send(&mut handshake, &PROTOCOL_VERSION.to_be_bytes()).await?;
     }
     version?;
     let hello = decode(&exchange.receive(&mut handshake).await?, ADMISSION_BYTES_MAX.into())?;

@@ -13,34 +13,36 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
+use crate::PROTOCOL_VERSION;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, ReadTimeouts, read_frame};
 use raftbank_api::Daemon;
 
 /// The patience that a node announces is this many of its longest election timeouts.
 pub const PATIENCE_ELECTIONS: u64 = 3;
-/// The version of the handshake, and of the relay's `members` file. It never changes, because released programs refuse
-/// any other. Capabilities are announced through [`raftbank_api::software`].
-const VERSION: u16 = 1;
+/// The code with which a client is refused if the two programs use different protocol versions.
+pub const OTHER_VERSION: &str = "protocol";
 /// Magic and version.
 const PREFIX_BYTES: usize = 10;
 /// Bytes of the checksum, at the end.
 const CHECKSUM_BYTES: usize = 4;
 
-/// A handshake message.
+/// A handshake message, or a file in the same encoding.
 pub trait Greeting: Serialize + DeserializeOwned {
     /// Tells the protocols apart.
     const MAGIC: [u8; 8];
+    /// The only version that is written and read.
+    const VERSION: u16;
 }
 
-macro_rules! greetings {
-    ($magic:literal: $($type:ty),*) => {
-        $(impl Greeting for $type {
-            const MAGIC: [u8; 8] = *$magic;
-        })*
-    };
+impl Greeting for ClientHello {
+    const MAGIC: [u8; 8] = *b"rbnk-api";
+    const VERSION: u16 = PROTOCOL_VERSION;
 }
 
-greetings!(b"rbnk-api": ClientHello, ServerHello);
+impl Greeting for ServerHello {
+    const MAGIC: [u8; 8] = ClientHello::MAGIC;
+    const VERSION: u16 = PROTOCOL_VERSION;
+}
 
 /// The first frame of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,7 +118,7 @@ impl HelloError {
         match self {
             Self::Frame(FrameError::Slow(_) | FrameError::Idle(_)) => "handshake_timeout",
             Self::Frame(FrameError::TooLong { .. }) => "frame_too_long",
-            Self::Version { .. } => "protocol",
+            Self::Version { .. } => OTHER_VERSION,
             Self::WrongSocket(_) => "wrong_socket",
             _ => "bad_handshake",
         }
@@ -177,15 +179,15 @@ pub fn parse<T: Greeting>(bytes: &[u8]) -> Result<T, HelloError> {
     }
     let (prefix, body) = bytes.split_first_chunk::<PREFIX_BYTES>().ok_or(HelloError::Damaged)?;
     let theirs = u16::from_be_bytes([prefix[8], prefix[9]]);
-    if theirs != VERSION {
-        return Err(HelloError::Version { theirs, ours: VERSION });
+    if theirs != T::VERSION {
+        return Err(HelloError::Version { theirs, ours: T::VERSION });
     }
     Ok(decode(body, u64::from(ADMISSION_BYTES_MAX))?)
 }
 
 /// Encodes a message: magic, version, body and checksum.
 pub fn spell<T: Greeting>(greeting: &T) -> Vec<u8> {
-    let mut bytes = [&T::MAGIC[..], &VERSION.to_be_bytes(), &encode(greeting)].concat();
+    let mut bytes = [&T::MAGIC[..], &T::VERSION.to_be_bytes(), &encode(greeting)].concat();
     bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
     bytes
 }
@@ -212,14 +214,14 @@ mod tests {
 
     #[test]
     fn golden_bytes() {
-        assert_eq!(spell(&hello()), checked(b"rbnk-api\x00\x01\x01\0\0\0\0\0\0\0s\x01\0\0\0"));
+        assert_eq!(spell(&hello()), checked(b"rbnk-api\x00\x02\x01\0\0\0\0\0\0\0s\x01\0\0\0"));
         assert_eq!(
             spell(&ServerHello::Welcome { software: "s".into(), in_flight_max: 5, patience_ms: 6 }),
-            checked(b"rbnk-api\x00\x01\0\0\0\0\x01\0\0\0\0\0\0\0s\x05\0\0\0\x06\0\0\0")
+            checked(b"rbnk-api\x00\x02\0\0\0\0\x01\0\0\0\0\0\0\0s\x05\0\0\0\x06\0\0\0")
         );
         assert_eq!(
             spell(&ServerHello::Refuse { code: "c".into(), message: "m".into() }),
-            checked(b"rbnk-api\x00\x01\x01\0\0\0\x01\0\0\0\0\0\0\0c\x01\0\0\0\0\0\0\0m")
+            checked(b"rbnk-api\x00\x02\x01\0\0\0\x01\0\0\0\0\0\0\0c\x01\0\0\0\0\0\0\0m")
         );
     }
 
@@ -245,13 +247,14 @@ mod tests {
             read::<ClientHello>(&mut server, LIMIT).await.unwrap_err()
         };
         let framed = |bytes: Vec<u8>| Frame::plain(bytes).into_bytes();
-        let hello_frame =
-            |version: u8, body: &[u8]| framed(checked([&ClientHello::MAGIC[..], &[0, version], body].concat()));
+        let hello_frame = |version: u16, body: &[u8]| {
+            framed(checked([&ClientHello::MAGIC[..], &version.to_be_bytes(), body].concat()))
+        };
         let error = attempt(hello_frame(7, &encode(&hello()))).await;
-        assert!(matches!(error, HelloError::Version { theirs: 7, ours: VERSION }), "{error}");
+        assert!(matches!(error, HelloError::Version { theirs: 7, ours: PROTOCOL_VERSION }), "{error}");
         let error = attempt(framed(b"short".to_vec())).await;
         assert!(matches!(error, HelloError::Foreign), "{error}");
-        assert!(matches!(attempt(hello_frame(1, b"n1")).await, HelloError::Malformed(_)));
+        assert!(matches!(attempt(hello_frame(PROTOCOL_VERSION, b"n1")).await, HelloError::Malformed(_)));
         let error = attempt(b"GET / HTTP/1.1\r\n\r\n".to_vec()).await;
         assert!(matches!(error, HelloError::Frame(FrameError::TooLong { .. })), "{error}");
     }

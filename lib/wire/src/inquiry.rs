@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{self, AdmissionError, Answer, Hello, Roster, RosterEntry, Secret};
+use crate::admission::{self, AdmissionError, Answer, Hello, Roster, RosterEntry, Secret, other_version};
 use crate::control::{self, Control};
 use crate::dial::Dialer;
 use crate::faults::Faults;
@@ -45,11 +45,11 @@ pub struct Inquiry {
 /// A relay's response to an inquiry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// No node has reported meeting the member, or the relay is too old to know.
+    /// No node has reported meeting the member.
     Unknown,
     /// The member with this name has met it.
     KnownBy(String),
-    /// The relay would not admit the member, for this reason.
+    /// The relay would not admit the member, or a program of another version cannot be asked. This is the reason.
     Refused(String),
     /// The relay could not be asked, for this reason.
     Unreachable(String),
@@ -68,7 +68,7 @@ impl Inquiry {
             node: self.member.name.clone(),
             incarnation: NO_INCARNATION,
             software: self.software.clone(),
-            // An older relay admits an inquiry like a node. Version 0 keeps it from adopting this list.
+            // See `Hello::is_probe`.
             roster: Roster { version: 0, members: vec![self.member.clone()] },
             faults: Faults::default(),
         };
@@ -78,13 +78,14 @@ impl Inquiry {
             Ok((Answer::Refuse { message, .. }, _)) => Verdict::Refused(message),
             Err(AdmissionError::Frame(error)) => Verdict::Unreachable(error.to_string()),
             Err(AdmissionError::Stranger) => Verdict::Refused(RelayProblem::WrongSecret.message("it hung up")),
+            Err(AdmissionError::Version { theirs }) => Verdict::Refused(other_version("the relay", theirs)),
             Err(error) => Verdict::Refused(error.to_string()),
         }
     }
 
-    /// Stands in for a relay that is down, and asks the nodes that connect. Returns the name of the first that has met
-    /// the member, or `None` after `limit`.
-    pub async fn listen(&self, listener: TcpListener, limit: Duration) -> Option<String> {
+    /// Stands in for a relay that is down, and asks the nodes that connect. It ends at the first node that has met the
+    /// member or cannot be asked because of its version, or else after `limit`.
+    pub async fn listen(&self, listener: TcpListener, limit: Duration) -> Verdict {
         let mut connections = JoinSet::new();
         let serve = async {
             loop {
@@ -93,15 +94,17 @@ impl Inquiry {
                         Ok((stream, _)) => drop(connections.spawn(self.clone().hear(stream))),
                         Err(_) => sleep(Duration::from_millis(100)).await,
                     },
-                    Some(heard) = connections.join_next() => {
-                        if let Ok(Ok(Some(name))) = heard {
-                            return name;
+                    Some(heard) = connections.join_next() => match heard {
+                        Ok(Ok(Some(name))) => return Verdict::KnownBy(name),
+                        Ok(Err(AdmissionError::Version { theirs })) => {
+                            return Verdict::Refused(other_version("a running node", theirs));
                         }
-                    }
+                        _ => {}
+                    },
                 }
             }
         };
-        timeout(limit, serve).await.ok()
+        timeout(limit, serve).await.unwrap_or(Verdict::Unknown)
     }
 
     /// Returns the name of the connecting node if it has met the member.

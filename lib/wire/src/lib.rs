@@ -36,6 +36,12 @@ mod split_socket;
 pub mod timer;
 pub mod user_names;
 
+/// The version in the handshakes on Unix sockets and with relays. Programs of different versions refuse each other.
+///
+/// Messages are encoded by position, so another version could misread them. The first change to any message after a
+/// release therefore raises this number, and the one in the prologue of `raftbank-channel`.
+pub const PROTOCOL_VERSION: u16 = 2;
+
 // The types in the signatures of `raftbank-client` were released under this path.
 #[doc(hidden)]
 pub use raftbank_api as api;

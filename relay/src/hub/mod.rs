@@ -28,6 +28,7 @@ use crate::config::{Config, Relay};
 use crate::data_dir;
 use crate::faults::FaultError;
 use crate::known::KnownMembers;
+use crate::other_version::OtherVersion;
 use crate::refusals::Refusals;
 use crate::router::Router;
 
@@ -63,6 +64,7 @@ struct HubState {
     /// Per connected member: its process, while that is in service.
     incumbents: BTreeMap<u16, Incumbent>,
     refusals: Refusals,
+    other_version: Option<OtherVersion>,
     unconfirmed: Unconfirmed,
     /// Per member: notified whenever its connection receives a frame.
     activity: BTreeMap<u16, Arc<Notify>>,
@@ -108,6 +110,7 @@ impl Hub {
                 known: KnownMembers::default(),
                 incumbents: BTreeMap::new(),
                 refusals: Refusals::default(),
+                other_version: None,
                 unconfirmed: Unconfirmed::default(),
                 activity: BTreeMap::new(),
                 other_relays: BTreeMap::new(),
@@ -122,11 +125,16 @@ impl Hub {
     /// Checks that the node with this key may connect. Returns its existing session, if any.
     ///
     /// # Errors
-    /// See [`Admission::check`].
+    /// See [`Admission::check`]. A probe is also refused while a node of [another version](OtherVersion) is running.
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<u64>, Refusal> {
         let state = self.lock();
         let entry = state.admission.check(hello, key)?;
         self.config.allows(&hello.cluster_id, &entry.name)?;
+        if hello.is_probe()
+            && let Some(refusal) = state.other_version.and_then(|node| node.refusal(Instant::now()))
+        {
+            return Err(refusal);
+        }
         Ok(state.router.session(hello.number))
     }
 
@@ -382,6 +390,11 @@ impl Hub {
     /// Records that a node was refused.
     pub fn record_refusal(&self, node: &str, refusal: &Refusal) {
         self.lock().refusals.add(node, refusal, Instant::now());
+    }
+
+    /// Records that a node with another protocol version has tried to connect.
+    pub fn record_other_version(&self, address: IpAddr, version: u16) {
+        self.lock().other_version = Some(OtherVersion { address, version, seen: Instant::now() });
     }
 
     /// Turns the logging of every message on or off.

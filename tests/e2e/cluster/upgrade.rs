@@ -1,4 +1,4 @@
-//! `bankctl upgrade` with real processes. The rolling upgrade from a released build is `tests/upgrade/run`.
+//! `bankctl upgrade` with real processes.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -8,9 +8,11 @@ use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::eventually;
 use serde_json::{Value, json};
 
-/// A client that greets as 0.2.0 does, without a level.
+/// A client that announces no feature level.
 fn old_client(cluster: &Cluster, node: usize) -> UnixStream {
-    let mut hello = b"rbnk-api\x00\x01\x13\0\0\0\0\0\0\0raftbank-wire/0.2.0\0\0\0\0".to_vec();
+    let mut hello = b"rbnk-api".to_vec();
+    hello.extend(raftbank_wire::PROTOCOL_VERSION.to_be_bytes());
+    hello.extend(b"\x13\0\0\0\0\0\0\0raftbank-wire/0.2.0\0\0\0\0");
     hello.extend(crc32fast::hash(&hello).to_le_bytes());
     let mut stream = UnixStream::connect(cluster.socket(node)).unwrap();
     stream.write_all(&[&u32::try_from(hello.len()).unwrap().to_be_bytes(), &hello[..]].concat()).unwrap();

@@ -59,6 +59,6 @@ async fn node_answers_a_stand_in_for_its_relay() {
     let listen = async |number, limit| {
         about(number).listen(TcpListener::from_std(listener.try_clone().unwrap()).unwrap(), limit).await
     };
-    assert_eq!(listen(1, POLL_TIMEOUT).await.as_deref(), Some("n3"));
-    assert_eq!(listen(2, Duration::from_millis(300)).await, None);
+    assert_eq!(listen(1, POLL_TIMEOUT).await, Verdict::KnownBy("n3".to_owned()));
+    assert_eq!(listen(2, Duration::from_millis(300)).await, Verdict::Unknown);
 }

@@ -103,6 +103,7 @@ pub(crate) fn phrase_of(problem: RelayProblem) -> &'static str {
         RelayProblem::OtherCluster => "this relay serves another bank",
         RelayProblem::StaleMembers => "this relay missed member changes",
         RelayProblem::WrongSecret => "this relay has another secret (relay.secret), or is no raftbank relay",
+        RelayProblem::OtherVersion => "two different releases are running",
     }
 }
 

@@ -66,7 +66,8 @@ impl Node {
         if behind.is_none() {
             self.health.caught_up(self.highest().map_or(0, |(_, height)| height));
         }
-        let [other_cluster, stale_relay, wrong_secret] = RelayProblem::ALL.map(|problem| self.relay_problem(problem));
+        let [other_cluster, other_version, stale_relay, wrong_secret] =
+            RelayProblem::ALL.map(|problem| self.relay_problem(problem));
         let report = self.leader_report();
         let found = [
             self.forked(),
@@ -81,6 +82,7 @@ impl Node {
             self.removed(),
             self.lacks_listed_key(),
             other_cluster,
+            other_version,
             stale_relay,
             wrong_secret,
             self.relay_down(),

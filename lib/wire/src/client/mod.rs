@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_REQUEST, KIND_STREAM};
 use crate::frame::{Frame, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, ReadTimeouts, Ticket, next_frame};
-use crate::hello::{ClientHello, ServerHello, greet};
+use crate::hello::{ClientHello, HelloError, OTHER_VERSION, ServerHello, greet};
 use crate::leader_notice::{LEADERLESS, NOTICE_ID, SUBSCRIBE, has_word};
 use crate::queue::Queue;
 use crate::split_socket;
@@ -136,6 +136,15 @@ impl<Q: Question> Connection<Q> {
                 (software, in_flight_max, patience_ms)
             }
             Ok(Ok(ServerHello::Refuse { code, message })) => return Err(ClientError::Refused { code, message }),
+            // The server is running, so callers must not take it for a stopped one.
+            Ok(Err(HelloError::Version { theirs, ours })) => {
+                let message = format!(
+                    "the program at {} uses protocol version {theirs}, but this one uses version {ours}. Run the same \
+                     release on both; after an upgrade, restart the services",
+                    path.display()
+                );
+                return Err(ClientError::Refused { code: OTHER_VERSION.to_owned(), message });
+            }
             Ok(Err(error)) => return Err(unreachable(format!("handshake: {error}"))),
             Err(_) => return Err(unreachable(format!("no response within {limit:?}; is the process stopped?"))),
         };

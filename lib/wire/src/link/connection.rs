@@ -33,6 +33,8 @@ pub(super) enum AttemptEnd {
     Refused(String),
     /// The handshake ended as it does with a wrong secret.
     Stranger,
+    /// The relay uses this other protocol version.
+    OtherVersion(u16),
 }
 
 /// Runs one connection until it ends.
@@ -58,6 +60,7 @@ pub(super) async fn attempt(
         Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
         Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Refused(IS_FENCED.to_owned()),
         Err(AdmissionError::Stranger) => return AttemptEnd::Stranger,
+        Err(AdmissionError::Version { theirs }) => return AttemptEnd::OtherVersion(theirs),
         Err(error) => return AttemptEnd::Failed(format!("handshake: {error}")),
     };
     let queue = Queue::new(config.queue_frames_max, config.queue_bytes_max);

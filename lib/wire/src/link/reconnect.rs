@@ -10,6 +10,7 @@ use super::backoff::Backoff;
 use super::connection::{AttemptEnd, attempt};
 use super::operator::OperatorState;
 use super::{EventSender, Introduction, LinkConfig, LinkEvent, LinkSender};
+use crate::admission::other_version;
 use crate::dial::Dialer;
 
 /// A connection that lasted this long resets the backoff.
@@ -74,6 +75,10 @@ pub(super) async fn run(
                 let message = RelayProblem::WrongSecret.message("the handshake failed");
                 tracing::warn!(address = config.address, "{message}; retrying");
                 (backoff.next(), (failed_handshakes == WRONG_SECRET_TRIES).then_some(LinkEvent::Problem(Some(message))))
+            }
+            // Unlike other refusals, it keeps the short backoff: payments may be waiting for this relay's upgrade.
+            AttemptEnd::OtherVersion(theirs) => {
+                (backoff.next(), Some(LinkEvent::Refused(other_version("the relay", theirs))))
             }
             AttemptEnd::Refused(message) => {
                 key = keys.next().copied().unwrap_or_default();

@@ -116,8 +116,8 @@ proptest! {
     fn noise_after_the_magic_is_rejected_or_canonical(
         noise in vec(prop_oneof![3 => Just(0_u8), 1 => 0_u8..4, 1 => any::<u8>()], 0..120),
     ) {
-        for magic in ["rbnk-api\0\x01", ""] {
-            let mut bytes = [magic.as_bytes(), &noise].concat();
+        for magic in [[&b"rbnk-api"[..], &crate::PROTOCOL_VERSION.to_be_bytes()].concat(), Vec::new()] {
+            let mut bytes = [&magic[..], &noise].concat();
             bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
             for respell in [respell_client_hello, respell_server_hello] {
                 assert_one_spelling(&bytes, respell);

@@ -62,8 +62,10 @@ pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option
     // The relays' machines may be lost, while a member without a relay is still running and trying to reach them.
     if let Some(listener) = own_relay {
         let listener = to_async(listener).map_err(|error| Failure::internal(error.to_string()))?;
-        if let Some(name) = inquiry.listen(listener, RECONNECT_WAIT).await {
-            return Err(already_known(bundle, &name));
+        match inquiry.listen(listener, RECONNECT_WAIT).await {
+            Verdict::KnownBy(name) => return Err(already_known(bundle, &name)),
+            Verdict::Refused(why) => return Err(refusal(bundle, &bundle.address, &why)),
+            Verdict::Unknown | Verdict::Unreachable(_) => {}
         }
     }
     // A cluster that is joined was running when the bundle was written, so one of its relays should have answered.
@@ -114,7 +116,11 @@ fn is_foreign(why: &str) -> bool {
 
 fn refusal(bundle: &Bundle, relay: &Address, why: &str) -> Failure {
     let message = format!("the relay at {relay} refuses {}: {}", bundle.node, printable(why, REASON_BYTES_MAX));
-    Failure { next: bundle.renewal(), ..Failure::usage("relay_refuses", message) }
+    let next = match RelayProblem::of(why) {
+        Some(problem @ RelayProblem::OtherVersion) => vec![problem.remedy()],
+        _ => bundle.renewal(),
+    };
+    Failure { next, ..Failure::usage("relay_refuses", message) }
 }
 
 fn already_known(bundle: &Bundle, by: &str) -> Failure {
