@@ -7,6 +7,7 @@ pub mod command;
 pub mod dev_cluster;
 pub mod diagnosis;
 pub mod files;
+pub mod other_version;
 pub mod paths;
 pub mod raftbankd;
 pub mod ranges;

@@ -3,6 +3,7 @@
 //! Peers reject such a directory only if they have met the first one. Any other peer would count its vote, although it
 //! has lost the records that the member acknowledged.
 
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_ledger::{Hash, MemberNumber};
 use raftbank_proofs::{Join, SignerKey, encryption_key};
 use raftbank_service::Failure;
@@ -16,6 +17,7 @@ use crate::{SOFTWARE, executor};
 
 /// A relay's words are untrusted, and are truncated to this many bytes.
 const NAME_BYTES_MAX: usize = 64;
+const REASON_BYTES_MAX: usize = 200;
 
 /// Fails if a relay reports a running member that has met this one. Relays that cannot be asked are no obstacle,
 /// because a new cluster has none yet.
@@ -41,7 +43,7 @@ pub fn check(
         secret,
         software: SOFTWARE.to_owned(),
     };
-    let Some(peer) = executor::block_on(known_by(inquiry, addresses))? else { return Ok(()) };
+    let Some(peer) = executor::block_on(known_by(inquiry, addresses))?? else { return Ok(()) };
     let peer = raftbank_api::printable(&peer, NAME_BYTES_MAX);
     Err(Failure::Usage(format!("{peer} has already met {node}. {}", advice(config))))
 }
@@ -56,17 +58,26 @@ pub fn advice(config: &Config) -> String {
     )
 }
 
-/// Returns the name of a member that has met the inquirer. Each step of an inquiry has a timeout.
-async fn known_by(inquiry: Inquiry, addresses: Vec<String>) -> Option<String> {
+/// Returns the name of a member that has met the inquirer. Fails if programs of another version are running, because
+/// they cannot be asked. Each step of an inquiry has a timeout.
+async fn known_by(inquiry: Inquiry, addresses: Vec<String>) -> Result<Option<String>, Failure> {
     let mut verdicts = JoinSet::new();
     for address in addresses {
         let inquiry = inquiry.clone();
-        verdicts.spawn(async move { inquiry.ask(&address).await });
+        verdicts.spawn(async move { (inquiry.ask(&address).await, address) });
     }
     while let Some(verdict) = verdicts.join_next().await {
-        if let Ok(Verdict::KnownBy(name)) = verdict {
-            return Some(name);
+        match verdict {
+            Ok((Verdict::KnownBy(name), _)) => return Ok(Some(name)),
+            Ok((Verdict::Refused(why), address)) if RelayProblem::of(&why) == Some(RelayProblem::OtherVersion) => {
+                return Err(Failure::Usage(format!(
+                    "nothing was created, because the relay at {address} cannot say whether this member has run \
+                     before ({}). First install the same release on every machine",
+                    raftbank_api::printable(&why, REASON_BYTES_MAX)
+                )));
+            }
+            _ => {}
         }
     }
-    None
+    Ok(None)
 }

@@ -1,4 +1,4 @@
-//! `raftbank-relayd`. Except in `list` and `repairs`, the tests play the nodes and the operator.
+//! `raftbank-relayd`. Except in `list`, `other_version` and `repairs`, the tests play the nodes and the operator.
 
 mod admission;
 mod fault_merging;
@@ -7,6 +7,7 @@ mod forwarding;
 mod hostile;
 mod inquiry;
 mod list;
+mod other_version;
 mod program;
 mod repairs;
 mod supervision;

@@ -12,7 +12,7 @@ use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
 use raftbank_api::RelayConnection;
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{RelayProblem, refusal_for};
 use raftbank_consensus::Entry;
 use raftbank_ledger::{Block, Hash, MemberChange, MemberNumber, Operation, Outcome, Request, RequestId};
 use raftbank_os::time::{now_ms, utc_seconds};
@@ -36,6 +36,8 @@ use crate::random;
 
 /// The most that is read of an answer on a terminal.
 const ANSWER_BYTES_MAX: u64 = 4_096;
+/// A relay's words are untrusted, and are truncated to this many bytes.
+const REASON_BYTES_MAX: usize = 200;
 
 /// Whether to make sure first that the old cluster has no leader.
 #[derive(Clone, Copy)]
@@ -69,6 +71,7 @@ pub fn refound(
     swap::check_movable(dir)?;
     if let LeaderCheck::Probe(keys) = check {
         let heard = leader_probe::listen_as(config, keys, &member.meta, member.identity)?;
+        refuse_other_version(&heard.refusals)?;
         refuse_second_recovery(&heard.refusals)?;
         if let Some(sighting) = &heard.sighting {
             object(config, sighting)?;
@@ -162,6 +165,16 @@ fn summary(config: &Config, height: u64, identity: Hash, caller: Caller) -> Resu
          next: stop each surviving relay, delete the file `members` in its directory, and restart it. \
          Then start this node and add members with `bankctl cluster add`, which starts a relay here if none is left"
     ))
+}
+
+/// The members of another release cannot be heard, and may well have a leader.
+fn refuse_other_version(refusals: &[RelayConnection]) -> Result<(), Failure> {
+    let Some((relay, why)) = refusal_for(refusals, RelayProblem::OtherVersion) else { return Ok(()) };
+    Err(Failure::Usage(format!(
+        "nothing was changed, because the old cluster may still be running behind the relay at {relay} ({}). First \
+         install the same release on every machine, or stop the programs of the other release",
+        raftbank_api::printable(why, REASON_BYTES_MAX)
+    )))
 }
 
 /// A relay that has this cluster's secret but another identity shows that another survivor was refounded.

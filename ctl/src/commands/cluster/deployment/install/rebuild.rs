@@ -16,6 +16,7 @@ use crate::commands::cluster::deployment::config::ETC;
 use crate::commands::cluster::deployment::relays::member_list;
 use crate::commands::cluster::deployment::systemd::{self, GATEWAY, NODE, RELAY};
 use crate::failure::Failure;
+use crate::local::other_version;
 use crate::local::paths::instances;
 use crate::local::space::{disk_usage, free_bytes};
 use crate::output::describe::bytes;
@@ -199,6 +200,7 @@ impl<'a> OldMember<'a> {
     }
 
     async fn check_not_in_use(&self, plan: &Plan<'_>, inquiry: &Inquiry, leftovers: Leftovers) -> Result<(), Failure> {
+        other_version::refuse(self.socket, self.unit).await?;
         let status = NodeClient::new(self.socket, STATUS_TIMEOUT).status().await;
         let is_other_cluster = match &status {
             Ok(status) => status.cluster_id != inquiry.cluster_id,

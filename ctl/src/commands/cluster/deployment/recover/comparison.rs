@@ -70,6 +70,8 @@ pub enum OldCluster {
     HasLeader(String),
     /// The relay at this address has its secret, but another identity. Only a refound brings that about.
     HasSuccessor(String),
+    /// The relay at this address, or a node that connects to it, runs another release and cannot be asked.
+    HasOtherVersion(String),
     /// The relay at this address has another secret, as after a restore.
     MayHaveSuccessor(String),
     /// It has no leader, but enough of its voters are left to elect one.
@@ -90,6 +92,8 @@ pub enum Objection<'a> {
     Leader(&'a str),
     /// With the address of the other cluster's relay.
     Successor(&'a str),
+    /// With the address of the relay that shows it.
+    OtherVersion(&'a str),
     Fenced,
     Behind(&'a Source),
     /// A source of another cluster is both longer and later.
@@ -126,6 +130,7 @@ impl Comparison {
             OldCluster::IsLedFromHere => return Some(Objection::Serving),
             OldCluster::HasLeader(evidence) => return Some(Objection::Leader(evidence)),
             OldCluster::HasSuccessor(relay) => return Some(Objection::Successor(relay)),
+            OldCluster::HasOtherVersion(relay) => return Some(Objection::OtherVersion(relay)),
             _ => {}
         }
         if self.is_fenced {
@@ -287,6 +292,8 @@ mod tests {
         assert_eq!(comparison.objection(), Some(Objection::Fenced));
         let comparison = Comparison { old_cluster: OldCluster::HasLeader("n2 leads it".to_owned()), ..comparison };
         assert_eq!(comparison.objection(), Some(Objection::Leader("n2 leads it")));
+        let comparison = Comparison { old_cluster: OldCluster::HasOtherVersion("relay:7400".to_owned()), ..comparison };
+        assert_eq!(comparison.objection(), Some(Objection::OtherVersion("relay:7400")));
     }
 
     #[test]

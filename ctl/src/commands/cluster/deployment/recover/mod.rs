@@ -30,6 +30,7 @@ use super::{install, systemd};
 use crate::commands::cluster::restore::shell_path;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::local::other_version;
 use crate::output::note;
 use crate::prompt;
 
@@ -96,6 +97,7 @@ pub async fn run(context: &Context, args: &RecoverArgs) -> Result<(), Failure> {
     systemd::require_package().await?;
     let lock = install::lock().await?;
     let node = LocalNode::select(&context.sockets)?;
+    other_version::refuse(node.socket(), &node.unit).await?;
     let earlier = Journal::read()?;
     let mut state = node.look().await;
     if matches!(state, NodeState::HalfRefounded) {

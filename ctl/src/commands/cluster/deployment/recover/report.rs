@@ -122,6 +122,14 @@ pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalN
                 ))
                 .then("if that cluster is older than this one, stop its relay, and repeat this command")
         }
+        Objection::OtherVersion(relay) => {
+            let message = format!(
+                "the relay at {relay}, or a node that connects to it, runs another release, so the old cluster may have \
+                 a leader that this machine cannot hear"
+            );
+            Failure::usage("other_version", message)
+                .hint("install the same release on every machine (installation.md, Upgrade), then run bankctl status")
+        }
         Objection::Fenced => {
             let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name);
             Failure::usage("member_fenced", message).hint(

@@ -75,6 +75,8 @@ fn old_cluster_in(report: &SurvivorReport) -> OldCluster {
         OldCluster::HasLeader(evidence.clone())
     } else if let Some(relay) = relay_with(RelayProblem::OtherCluster) {
         OldCluster::HasSuccessor(relay)
+    } else if let Some(relay) = relay_with(RelayProblem::OtherVersion) {
+        OldCluster::HasOtherVersion(relay)
     } else if let Some(relay) = relay_with(RelayProblem::WrongSecret) {
         OldCluster::MayHaveSuccessor(relay)
     } else if !report.is_member || is_delisted(&report.refusals) {
@@ -121,5 +123,22 @@ fn member(place: Place, node: &LocalNode, state: &NodeState) -> Option<Source> {
         }
         NodeState::Unreadable(why) => Some(Source::unreadable(place, why.clone())),
         NodeState::NoData | NodeState::HalfRefounded => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::RelayConnection;
+    use raftbank_wire::admission::other_version;
+
+    use super::*;
+
+    #[test]
+    fn a_relay_of_another_release_is_not_taken_for_silence() {
+        let address = "10.0.0.12:7400".to_owned();
+        let refused = Some(other_version("the relay", 1));
+        let refusals = vec![RelayConnection { address: address.clone(), connected: false, refused }];
+        let report = SurvivorReport { is_member: true, has_relay: true, refusals, ..SurvivorReport::default() };
+        assert_eq!(old_cluster_in(&report), OldCluster::HasOtherVersion(address));
     }
 }
