@@ -23,8 +23,8 @@ pub(crate) struct MemberMonitor {
     /// The number of the newest disk probe, counted from 1.
     pub probe_number: u64,
     answers: BTreeMap<NodeId, ProbeAnswers>,
-    /// When the probe was last sent.
-    pub probed_ms: u64,
+    /// When the leader last sampled its log and judged its members.
+    pub reviewed_ms: u64,
     /// The requests for a report that wait for a probe.
     pub checks: Vec<(Ticket, Probe)>,
     /// The report that was last sent to the followers.
@@ -62,7 +62,7 @@ impl MemberMonitor {
             samples: vec![Sample { last_index: first_index, time_ms: now_ms }],
             probe_number: 0,
             answers: BTreeMap::new(),
-            probed_ms: now_ms,
+            reviewed_ms: now_ms,
             checks: Vec::new(),
             published: None,
         }

@@ -31,7 +31,6 @@ impl Node {
         let term = self.leadership.term();
         let number = monitor.probe_number;
         let now_ms = self.cx.now_ms();
-        monitor.probed_ms = now_ms;
         let members: Vec<_> = self.cx.members().iter().map(|(member, _)| NodeId(member)).collect();
         for id in members {
             if monitor.has_answered(id, number) || !self.peers.is_reachable(id, &self.cx) {

@@ -132,9 +132,10 @@ impl Node {
     /// Runs on every tick, and works once per heartbeat.
     pub(crate) fn monitor_members(&mut self) {
         let Some(monitor) = &mut self.monitor else { return };
-        if self.cx.since_ms(monitor.probed_ms) < self.cx.heartbeat_ms() {
+        if self.cx.since_ms(monitor.reviewed_ms) < self.cx.heartbeat_ms() {
             return;
         }
+        monitor.reviewed_ms = self.cx.now_ms();
         monitor.sample(self.engine.status().last_index, self.cx.now_ms());
         // Frames get lost, so the probe is repeated until it is answered.
         self.send_probes();

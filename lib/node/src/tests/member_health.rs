@@ -226,3 +226,16 @@ fn leader_knows_whether_the_last_relay_would_fail_with_a_voter() {
         assert_eq!(report(&cluster, (leader + 1) % 3).are_relays_on_voters, expected, "{hosts} hosts");
     }
 }
+
+#[test]
+fn frequent_checks_do_not_stop_the_reports() {
+    let (mut cluster, leader) = Cluster::pipelined(3);
+    let follower = (leader + 1) % 3;
+    let gone = (leader + 2) % 3;
+    cluster.isolate(gone);
+    for _ in 0..200 {
+        cluster.send(leader, NodeRequest::CheckMembers { timeout_ms: 6_000 });
+        cluster.run_ms(20);
+    }
+    assert_eq!(condition(&cluster, follower, gone), Condition::Unreachable);
+}
