@@ -11,7 +11,7 @@ use crate::membership::signer_check::signer_timeout_ms;
 use crate::message::CallId;
 use crate::requests::kind::{Read, RequestKind};
 use crate::requests::responses::{account_details, duplicate_flags, matches_request, recorded, set_duplicate_flags};
-use crate::requests::tracked::{Stage, Ticket};
+use crate::requests::tracked::{Stage, Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
 
@@ -37,21 +37,14 @@ impl RequestTracker {
     }
 
     /// Returns the requests that are waiting, or whose frame may have been lost. Checks once per heartbeat.
-    pub fn due_for_retry(&mut self, cx: &Context) -> Vec<Ticket> {
+    pub fn due_for_retry(&mut self, state: &State, cx: &Context) -> Vec<Ticket> {
         if cx.since_ms(self.retried_ms) < cx.heartbeat_ms() {
             return Vec::new();
         }
         self.retried_ms = cx.now_ms();
         self.select(|tracked| match tracked.stage {
             Stage::Waiting => true,
-            Stage::Forwarded { at_ms, .. } => {
-                let elections = if matches!(tracked.kind, RequestKind::Batch(_)) { BATCH_RETRY_ELECTIONS } else { 1 };
-                // The leader may first wait for a silent member. A retry would turn its refusal into "unknown".
-                let asks_members = tracked.kind.raises_level().is_some() || tracked.kind.changes_members();
-                let survey_ms = if asks_members { signer_timeout_ms(cx) } else { 0 };
-                let proof_ms = if tracked.kind.is_rekey() { key_check_timeout_ms(cx) } else { 0 };
-                cx.since_ms(at_ms) >= elections * cx.election_ms() + survey_ms + proof_ms
-            }
+            Stage::Forwarded { at_ms, .. } => cx.since_ms(at_ms) >= retry_ms(tracked, state, cx),
             _ => false,
         })
     }
@@ -176,4 +169,24 @@ impl RequestTracker {
     pub fn decided_by_peer(&self) -> Vec<Ticket> {
         self.decided_by_peer.keys().copied().collect()
     }
+}
+
+/// Returns how long a forwarded request waits for the leader's response before it is routed again.
+fn retry_ms(tracked: &TrackedRequest, state: &State, cx: &Context) -> u64 {
+    let kind = &tracked.kind;
+    if matches!(kind, RequestKind::Batch(_)) {
+        return BATCH_RETRY_ELECTIONS * cx.election_ms();
+    }
+    let asks_members = kind.raises_level().is_some() || kind.changes_members();
+    if !asks_members {
+        return cx.election_ms();
+    }
+    // The leader has finished its checks, so its response was lost. That is the rule when the change gives this node a
+    // new key, which ends its sessions.
+    if recorded(kind, state, tracked.fetched()).is_some() {
+        return cx.heartbeat_ms();
+    }
+    // The leader may first wait for a silent member. A retry would turn its refusal into "unknown".
+    let proof_ms = if kind.is_rekey() { key_check_timeout_ms(cx) } else { 0 };
+    cx.election_ms() + signer_timeout_ms(cx) + proof_ms
 }

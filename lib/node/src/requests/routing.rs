@@ -272,7 +272,7 @@ impl Node {
     /// Forwards again the requests whose frame may have been lost.
     pub(crate) fn retry_requests(&mut self) {
         if !self.leadership.is_leader() && self.leadership.leader().is_some() {
-            for ticket in self.tracker.due_for_retry(&self.cx) {
+            for ticket in self.tracker.due_for_retry(self.chain.state(), &self.cx) {
                 self.route(ticket);
             }
         }

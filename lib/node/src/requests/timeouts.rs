@@ -56,8 +56,8 @@ impl RequestTracker {
             (_, Some(leaders)) => {
                 ApiError::unless_reached(state.tip().height, leaders.height).err().map(NodeReply::from)
             }
-            // It was forwarded again only to learn whether it is a duplicate.
-            (RequestKind::Write { .. }, _) if tracked.attempts > 1 => recorded(&tracked.kind, state, tracked.fetched()),
+            // The leader's response would only have told whether it is a duplicate.
+            (RequestKind::Write { .. }, _) if tracked.attempts > 0 => recorded(&tracked.kind, state, tracked.fetched()),
             _ => None,
         };
         let Some(reply) = reply else { return };

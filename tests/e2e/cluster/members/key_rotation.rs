@@ -72,3 +72,15 @@ async fn mistakes_remove_no_member_and_a_lost_key_is_replaced() {
     cluster.converged().await.unwrap();
     cluster.ctl(2).text(&["transfer", "a0", "a1", "1"]).unwrap();
 }
+
+#[tokio::test]
+async fn follower_reports_the_rotation_of_its_own_key() {
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let follower = (leader + 1) % 3;
+    let key = raftbankd(&cluster, follower, "--new-key");
+    restart(&mut cluster, follower).await;
+    // The new key ends the sessions that would carry the leader's response.
+    let text = cluster.ctl(follower).within("5s").text(&["member", "rekey", &name(follower), &key]).unwrap();
+    assert!(text.contains("now has this key"), "{text}");
+}

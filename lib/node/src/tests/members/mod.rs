@@ -1,5 +1,6 @@
 //! Adding and removing members, replacing disks, and rotating keys.
 
+mod lost_responses;
 mod signing;
 
 use raftbank_api::{Level, MemberPart, NodeRole};
