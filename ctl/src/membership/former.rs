@@ -43,7 +43,7 @@ pub async fn is_member_change(node: &NodeClient, id: &RequestId) -> Result<bool,
 }
 
 /// The members of block 0.
-pub async fn founders(node: &NodeClient) -> Result<Members, Failure> {
+async fn founders(node: &NodeClient) -> Result<Members, Failure> {
     let genesis = Genesis::from_block(&node.block(0).await?).map_err(|error| Failure::internal(error.to_string()))?;
     Ok(Members::founders(&genesis.members))
 }

@@ -11,7 +11,8 @@ mod view;
 use std::time::Duration;
 
 use raftbank_api::{ApiError, FailKind, MemberPart, MemberStatus, StatusReply, WriteOutcome, codes};
-use raftbank_client::{NodeClient, request};
+use raftbank_client::{NodeClient, request, request_id};
+use raftbank_frontend::replacement::addition_marker;
 use raftbank_ledger::{
     LEARNERS_MAX, MemberChange, MemberKey, MemberKeyError, NodeName, Operation, RequestId, VOTERS_MAX,
 };
@@ -42,8 +43,22 @@ pub fn member<'a>(status: &'a StatusReply, name: &NodeName) -> Option<&'a Member
     status.members.iter().find(|member| member.id == name.as_str())
 }
 
-/// Adds a member, unless it was already added and has not joined yet.
-pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool, force: bool) -> Result<(), Failure> {
+/// The request id that marks the addition of a successor with this key, while `old` is still a member.
+pub fn addition_id(status: &StatusReply, old: &NodeName, key: MemberKey) -> Result<Option<RequestId>, Failure> {
+    let Some(old) = member(status, old) else { return Ok(None) };
+    Ok(Some(request_id(&addition_marker(old.number, &key.0))?))
+}
+
+/// Adds a member, unless it was already added and has not joined yet. The addition gets the request id `marker`, if
+/// that is free.
+pub async fn add(
+    node: &NodeClient,
+    name: &NodeName,
+    key: MemberKey,
+    votes: bool,
+    marker: Option<RequestId>,
+    force: bool,
+) -> Result<(), Failure> {
     let status = leader_status(node).await?;
     // A leader that has restarted reports no height for a member that is down, so this node's memory counts too.
     let diagnosis = node.diagnose().await?;
@@ -56,7 +71,8 @@ pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool
         note(&format!("{name} was already added but has not joined yet, so it gets its join file again"));
         return Ok(());
     }
-    change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await.map(drop)
+    let id = former::if_unused(node, marker).await?;
+    submit(node, MemberChange::Add { name: name.clone(), key, votes }, id, force).await.map(drop)
 }
 
 /// The names of the voters.

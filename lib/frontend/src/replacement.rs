@@ -6,7 +6,12 @@
 //!   happens to the successor.
 //! - An old voter that works leaves last, so that it stays if the successor fails to take over.
 //!
+//! The only voter also leaves last, because a cluster cannot be without one.
+//!
 //! The plan keeps no state, so repeating an interrupted command continues it. The leader checks each step again.
+//!
+//! The members alone do not show whether a replacement is halfway done: four voters may be three and a successor, five
+//! less one, or simply four. Its first change therefore gets a request id, the *marker*, that a later run can look up.
 
 use raftbank_client::api::member_health::LeaderReport;
 use raftbank_client::api::{MemberPart, StatusReply};
@@ -57,17 +62,6 @@ pub struct Replacement<'a> {
     pub votes: bool,
 }
 
-/// What is known about a successor that is a member already.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Successor {
-    /// It has been a voter since block 0.
-    pub is_founder: bool,
-    /// The operator has given its key, which rules out a mistyped name.
-    pub is_named_by_key: bool,
-    /// The chain has the first step of this very replacement, under the id from [`Replacement::marker`].
-    pub has_begun: bool,
-}
-
 /// Why a replacement is not even begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Objection {
@@ -93,23 +87,18 @@ pub enum Step {
 }
 
 impl Replacement<'_> {
-    /// Tells a mistaken command from a new or an interrupted one.
-    pub fn objection(&self, seats: &[Seat], successor: Successor) -> Option<Objection> {
+    /// Refuses a command that would change the number of voters, and not replace one. `has_begun` says that the chain
+    /// has a marker of this very replacement.
+    pub fn objection(&self, seats: &[Seat], has_begun: bool) -> Option<Objection> {
         let new = find(seats, self.new)?;
-        // A replacement in an odd number of voters leaves an even number halfway, whichever release has begun it.
-        let is_halfway = successor.has_begun || voters(seats).count().is_multiple_of(2);
         if find(seats, self.old).is_none() {
-            let would_grow = self.votes && new.part == MemberPart::Learner && !is_halfway;
+            let would_grow = self.votes && new.part == MemberPart::Learner && !has_begun;
             return would_grow.then_some(Objection::NoVacancy);
         }
         let is_suitable = match new.part {
             MemberPart::Learner => true,
             MemberPart::Joining => self.votes,
-            MemberPart::Voter => {
-                let is_newest = voters(seats).all(|voter| voter.number <= new.number);
-                let is_meant = is_halfway || is_newest && successor.is_named_by_key;
-                self.votes && !successor.is_founder && is_meant
-            }
+            MemberPart::Voter => self.votes && has_begun,
         };
         if is_suitable { None } else { Some(Objection::VotesAlready) }
     }
@@ -117,7 +106,8 @@ impl Replacement<'_> {
     /// Chooses the next step.
     pub fn next_step(&self, seats: &[Seat]) -> Step {
         let old = find(seats, self.old);
-        let leaves_first = old.is_some_and(|old| !old.is_working);
+        let has_other_voter = voters(seats).any(|voter| voter.name != self.old);
+        let leaves_first = has_other_voter && old.is_some_and(|old| !old.is_working);
         let Some(new) = find(seats, self.new) else {
             return if leaves_first { Step::Remove } else { Step::Add };
         };
@@ -137,14 +127,20 @@ impl Replacement<'_> {
         }
     }
 
-    /// The request id of the first change in a standby's takeover. With an even number of voters, nothing else shows
-    /// that a takeover is halfway done. `old` and `new` are the two members' numbers; a removed member has none.
+    /// The marker of a standby's takeover. `old` and `new` are the two members' numbers; a removed member has none.
     pub fn marker(&self, old: Option<u16>, new: u16) -> String {
         match old {
             Some(old) => format!("members-promote-{new}-for-{old}"),
             None => format!("members-remove-for-{new}-{}", self.old),
         }
     }
+}
+
+/// The marker of a replacement that begins by adding the successor, which has a key but no number yet. `old` is the
+/// number of the member that leaves.
+pub fn addition_marker(old: u16, key: &[u8; 32]) -> String {
+    let prefix: String = key[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("members-add-{prefix}-for-{old}")
 }
 
 fn find<'a>(seats: &'a [Seat], name: &str) -> Option<&'a Seat> {
@@ -169,8 +165,11 @@ mod tests {
             part: MemberPart::Voter,
             is_working: !down.contains(&number),
         };
-        let spare = Seat { name: "spare".to_owned(), number: 9, part: MemberPart::Learner, is_working: true };
-        (1..=voters).map(voter).chain([spare]).collect()
+        (1..=voters).map(voter).chain([spare(MemberPart::Learner)]).collect()
+    }
+
+    fn spare(part: MemberPart) -> Seat {
+        Seat { name: "spare".to_owned(), number: 9, part, is_working: true }
     }
 
     /// Takes the next step, and returns it.
@@ -217,35 +216,72 @@ mod tests {
         }
     }
 
+    /// Runs the command for at most `steps` steps, with a leader that promotes a joining member once it is awaited.
+    /// `has_begun` stands for the markers in the chain.
+    fn run(seats: &mut Vec<Seat>, has_begun: &mut bool, steps: usize) -> Result<(), Objection> {
+        if let Some(objection) = PLAN.objection(seats, *has_begun) {
+            return Err(objection);
+        }
+        for _ in 0..steps {
+            let has_old = find(seats, PLAN.old).is_some();
+            let is_takeover = find(seats, PLAN.new).is_some_and(|new| new.part == MemberPart::Learner);
+            match advance(seats) {
+                Step::Add => {
+                    seats.push(spare(MemberPart::Joining));
+                    *has_begun |= has_old;
+                }
+                Step::AwaitSuccessor => seats.last_mut().expect("the successor").part = MemberPart::Voter,
+                Step::Promote(_) | Step::Remove => *has_begun |= is_takeover,
+                Step::Done => {}
+            }
+            assert!((1..=VOTERS_MAX).contains(&voters(seats).count()), "{seats:?}");
+        }
+        Ok(())
+    }
+
     #[test]
-    fn interrupted_replacement_resumes_with_any_number_of_voters() {
-        let begun = Successor { has_begun: true, ..Successor::default() };
-        for count in 3..=7 {
+    fn replacement_keeps_the_number_of_voters_wherever_it_is_interrupted() {
+        for count in 1..=7 {
             for down in [&[][..], &[1]] {
-                let mut seats = cluster(count, down);
-                advance(&mut seats);
-                assert_eq!(PLAN.objection(&seats, begun), None, "{seats:?}");
+                for is_standby in [true, false] {
+                    // The command refuses to add an eighth voter.
+                    if count == 7 && down.is_empty() && !is_standby {
+                        continue;
+                    }
+                    for steps in 0..=3 {
+                        let mut seats = cluster(count, down);
+                        seats.retain(|seat| is_standby || seat.name != PLAN.new);
+                        let case = format!("interrupted after {steps} steps from {seats:?}");
+                        let mut has_begun = false;
+                        assert_eq!(run(&mut seats, &mut has_begun, steps), Ok(()), "{case}");
+                        assert_eq!(run(&mut seats, &mut has_begun, 3), Ok(()), "{case}");
+                        assert_eq!(PLAN.next_step(&seats), Step::Done, "{case}");
+                        let numbers: Vec<_> = voters(&seats).map(|voter| voter.number).collect();
+                        assert_eq!(numbers, (2..=count).chain([9]).collect::<Vec<_>>(), "{case}");
+                    }
+                }
             }
         }
     }
 
     #[test]
-    fn command_that_would_only_resize_the_cluster_is_refused() {
-        let mut seats = cluster(4, &[]);
-        advance(&mut seats);
-        assert_eq!(PLAN.objection(&seats, Successor::default()), Some(Objection::VotesAlready));
-        seats[0].is_working = false;
-        assert_eq!(
-            PLAN.objection(&seats, Successor::default()),
-            Some(Objection::VotesAlready),
-            "even for a dead voter"
-        );
-        let founder = Successor { is_founder: true, ..Successor::default() };
-        assert_eq!(PLAN.objection(&seats, founder), Some(Objection::VotesAlready));
+    fn voter_does_not_replace_another_voter() {
+        for others in 1..=6 {
+            for down in [&[][..], &[1]] {
+                let mut seats = cluster(others, down);
+                seats.last_mut().expect("the successor").part = MemberPart::Voter;
+                assert_eq!(PLAN.objection(&seats, false), Some(Objection::VotesAlready), "{seats:?}");
+            }
+        }
+    }
 
-        let mut seats = cluster(4, &[1]);
-        advance(&mut seats);
-        assert_eq!(PLAN.objection(&seats, Successor::default()), Some(Objection::NoVacancy));
+    #[test]
+    fn standby_does_not_replace_a_voter_that_left_without_it() {
+        for count in 2..=8 {
+            let mut seats = cluster(count, &[]);
+            seats.remove(0);
+            assert_eq!(PLAN.objection(&seats, false), Some(Objection::NoVacancy), "{seats:?}");
+        }
     }
 
     #[test]

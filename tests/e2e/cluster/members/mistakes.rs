@@ -167,6 +167,42 @@ async fn interrupted_replacement_of_one_of_four_voters_is_finished_by_repeating_
 }
 
 #[tokio::test]
+async fn one_of_two_voters_does_not_replace_the_other() {
+    let (cluster, leader, standby) = with_standby(1).await;
+    let ctl = cluster.ctl(leader);
+    ctl.text(&["member", "promote", &name(standby)]).unwrap();
+    let key = members::public(2).to_string();
+    for words in [&["member", "replace", "n1", "n2"][..], &["member", "replace", "n1", "n2", &key]] {
+        assert_eq!(ctl.fails(3, words).unwrap(), "votes_already");
+    }
+    assert_eq!(voters(&ctl), ["n1", "n2"]);
+}
+
+#[tokio::test]
+async fn replacement_by_a_new_member_is_finished_after_that_member_has_become_a_voter() {
+    let mut cluster = Cluster::start(Plan::stable(2)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let ctl = cluster.ctl(leader);
+    await_working(&ctl, 2);
+    let old = name(1 - leader);
+    let new = cluster.add_machine().unwrap();
+    let key = members::public(new as u64 + 1).to_string();
+    // It prints the join file, and then gives up on the member, which does not run yet.
+    let interrupted = ctl.within("2s").run(&["member", "replace", &old, &name(new), &key]).unwrap();
+    assert_eq!(interrupted.status.code(), Some(4), "{interrupted:?}");
+    let file = cluster.file("new.join");
+    fs::write(&file, interrupted.stdout).unwrap();
+    let joined = cluster.node_command(new).unwrap().args(["--init", "--join"]).arg(file).output().unwrap();
+    assert!(joined.status.success(), "{joined:?}");
+    cluster.start_node(new).unwrap();
+    cluster.wait_until_voter(new).await.unwrap();
+
+    assert_eq!(ctl.fails(3, &["member", "replace", &name(leader), &name(new)]).unwrap(), "votes_already");
+    ctl.text(&["member", "replace", &old, &name(new)]).unwrap();
+    assert_eq!(voters(&ctl), [name(leader), name(new)]);
+}
+
+#[tokio::test]
 async fn slip_of_the_name_is_questioned_on_a_terminal_and_warned_of_in_a_script() {
     let (mut cluster, leader, standby) = with_standby(3).await;
     let ctl = cluster.ctl(leader);

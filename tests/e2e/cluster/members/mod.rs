@@ -38,17 +38,19 @@ async fn assert_no_request_failed(cluster: &mut Cluster, recorded: &History) {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn cluster_grows_shrinks_and_replaces_a_member_under_load() {
+async fn cluster_grows_and_shrinks_under_load() {
     let mut cluster = Cluster::start(Plan::new(3).aging()).await.unwrap();
     cluster.leader().await.unwrap();
     let load = load(&cluster, "members");
     for _ in 0..3 {
         cluster.add_member(0).await.unwrap();
     }
-    // n4 is already a voter, so this only removes n3. Repeating it changes nothing.
+    // n4 has a vote of its own, so it replaces nobody.
     let key = members::public(4).to_string();
+    assert_eq!(cluster.ctl(0).fails(3, &["member", "replace", "n3", "n4", &key]).unwrap(), "votes_already");
+    // Repeating a removal changes nothing.
     for _ in 0..2 {
-        cluster.ctl(0).text(&["member", "replace", "n3", "n4", &key]).unwrap();
+        cluster.ctl(0).text(&["member", "remove", "n3"]).unwrap();
     }
     cluster.retire(2).unwrap();
     for gone in [4, 5] {

@@ -2,7 +2,7 @@
 
 use raftbank_api::{ApiError, FailKind, MemberPart, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_consensus::NodeId;
-use raftbank_frontend::replacement::{Replacement, Seat, Step, Successor, seats};
+use raftbank_frontend::replacement::{Replacement, Seat, Step, seats};
 use raftbank_ledger::{LEVEL_MAX, MemberChange, MemberRole, Members, NodeName, Operation};
 
 use super::CUT_KNOWN_US;
@@ -134,6 +134,7 @@ impl World {
         if command.old == command.new {
             return Ok(description);
         }
+        let voters_before = self.voters();
         let gives_up = self.kernel.rng.chance(400);
         let mut ending = self.run_replacement(&mut command, gives_up)?;
         if ending == Ending::Abandoned {
@@ -149,22 +150,21 @@ impl World {
         if ending == Ending::Failed && is_healthy {
             violated!("{description} fails in a healthy cluster");
         }
+        if ending == Ending::Finished && self.voters().len() < voters_before.len() {
+            violated!("{description} has shrunk the voters from {voters_before:?} to {:?}", self.voters());
+        }
         self.counts.replacements += u64::from(ending == Ending::Finished);
         Ok(description)
     }
 
-    /// One run of the command. If the operator `gives_up`, it ends after its first change of a member that exists.
+    /// One run of the command. If the operator `gives_up`, it ends after the change that leaves a marker.
     pub(super) fn run_replacement(&mut self, command: &mut Command, gives_up: bool) -> Result<Ending, Violation> {
         self.kernel.line(format_args!("the careless operator runs {command:?}"));
         let plan = Replacement { old: command.old.as_str(), new: command.new.as_str(), votes: command.votes };
         let Some(mut seats) = self.checked_seats()? else { return Ok(Ending::Failed) };
-        let listed = self.observer.members.named(&command.new);
-        let is_founder = listed.is_some_and(|(number, _)| self.founders().get(number).is_some());
-        let successor = Successor { is_founder, is_named_by_key: false, has_begun: command.has_begun };
-        if plan.objection(&seats, successor).is_some() {
+        if plan.objection(&seats, command.has_begun).is_some() {
             return Ok(Ending::Objected);
         }
-        // Only a standby's takeover leaves a marker.
         let is_takeover = seats.iter().any(|seat| seat.name == plan.new && seat.part == MemberPart::Learner);
         for _ in 0..8 {
             let step = plan.next_step(&seats);
@@ -185,7 +185,9 @@ impl World {
             if !has_succeeded {
                 return Ok(Ending::Failed);
             }
-            if is_takeover && step != Step::AwaitSuccessor {
+            let has_old = seats.iter().any(|seat| seat.name == plan.old);
+            let leaves_marker = if step == Step::Add { has_old } else { is_takeover && step != Step::AwaitSuccessor };
+            if leaves_marker {
                 command.has_begun = true;
                 if gives_up {
                     return Ok(Ending::Abandoned);

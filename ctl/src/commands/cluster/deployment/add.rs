@@ -238,7 +238,12 @@ impl<'a> Addition<'a> {
             membership::remove(self.node, old, None, self.args.force).await?;
             note(&membership::removed_first(&self.status, old));
         }
-        membership::add(self.node, name, self.key, self.votes, self.args.force).await?;
+        // `member replace` can then finish this replacement.
+        let marker = match &self.predecessor {
+            Some(old) if !old.leaves_first => membership::addition_id(&self.status, &old.name, self.key)?,
+            _ => None,
+        };
+        membership::add(self.node, name, self.key, self.votes, marker, self.args.force).await?;
         let was_learner = membership::member(&self.status, name).is_some_and(|old| old.part == MemberPart::Learner);
         if self.votes && was_learner {
             note(&format!(

@@ -119,7 +119,7 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
         MemberAction::List => list(context).await,
         MemberAction::Add { new, learner, force } => {
             let (name, key) = new.read()?;
-            add(&context.node, &name, key, !learner, force.force).await?;
+            add(&context.node, &name, key, !learner, None, force.force).await?;
             invite(context, &name).await
         }
         MemberAction::Remove { name: text, overrides } => remove_member(context, &name(&text)?, overrides).await,

@@ -3,7 +3,7 @@
 
 use raftbank_api::{FailKind, MemberPart, MemberStatus, StatusReply, codes};
 use raftbank_client::{NodeClient, request_id};
-use raftbank_frontend::replacement::{Objection, Replacement, Seat, Step, Successor};
+use raftbank_frontend::replacement::{Objection, Replacement, Seat, Step};
 use raftbank_ledger::{MemberKey, NodeName, RequestId};
 
 use super::{UPDATE_KEYS, done, invite};
@@ -11,8 +11,8 @@ use crate::commands::cluster::deployment::before_removal;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::membership::{
-    Overrides, add, check_successor, checked_seats, confirm_choice, confirm_removal, former, leader_status, member,
-    promote, refuse_on_own_node, remove, removed_first, voters, wait_until_caught_up,
+    Overrides, add, addition_id, check_successor, checked_seats, confirm_choice, confirm_removal, former,
+    leader_status, member, promote, refuse_on_own_node, remove, removed_first, voters, wait_until_caught_up,
 };
 use crate::output::note;
 
@@ -36,7 +36,6 @@ pub async fn run(
             former::voted(node, &status, old).await?
         }
     };
-    let is_named_by_key = key.is_some();
     let key = match key {
         Some(key) => key,
         None => listed_key(&status, old, name)?,
@@ -47,7 +46,7 @@ pub async fn run(
         return job.add_again(&status).await;
     }
     let seats = job.seats(&status).await?;
-    job.check(&status, &seats, is_named_by_key).await?;
+    job.check(&status, &seats).await?;
     confirm_choice(&seats, old, overrides)?;
     job.carry_out(status, seats).await
 }
@@ -110,18 +109,16 @@ impl Job<'_> {
             note(&format!("{} is already running with this key", self.name));
             return Ok(());
         }
-        add(self.node(), self.name, self.key, self.plan.votes, self.force).await?;
+        add(self.node(), self.name, self.key, self.plan.votes, None, self.force).await?;
         invite(self.context, self.name).await
     }
 
     /// Refuses a replacement that is mistaken, or that could not be finished.
-    async fn check(&self, status: &StatusReply, seats: &[Seat], is_named_by_key: bool) -> Result<(), Failure> {
+    async fn check(&self, status: &StatusReply, seats: &[Seat]) -> Result<(), Failure> {
         let successor = self.successor(status);
         if let Some(successor) = successor {
-            let is_founder = former::founders(self.node()).await?.get(successor.number).is_some();
-            let marker = self.marker(member(status, self.old).map(|old| old.number), successor.number)?;
-            let has_begun = former::is_member_change(self.node(), &marker).await?;
-            if let Some(objection) = self.plan.objection(seats, Successor { is_founder, is_named_by_key, has_begun }) {
+            let has_begun = self.has_begun(status, successor).await?;
+            if let Some(objection) = self.plan.objection(seats, has_begun) {
                 return Err(self.refusal(objection, status));
             }
         }
@@ -131,6 +128,18 @@ impl Job<'_> {
         // The plan makes room for a standby's vote by itself.
         let makes_room = self.is_takeover(status) || self.plan.next_step(seats) == Step::Remove;
         check_successor(status, self.old, self.name, self.key, makes_room, self.force)
+    }
+
+    /// Whether an earlier run has made the first change of this replacement.
+    async fn has_begun(&self, status: &StatusReply, successor: &MemberStatus) -> Result<bool, Failure> {
+        let takeover = self.marker(member(status, self.old).map(|old| old.number), successor.number)?;
+        if former::is_member_change(self.node(), &takeover).await? {
+            return Ok(true);
+        }
+        match addition_id(status, self.old, self.key)? {
+            Some(addition) => former::is_member_change(self.node(), &addition).await,
+            None => Ok(false),
+        }
     }
 
     fn refusal(&self, objection: Objection, status: &StatusReply) -> Failure {
@@ -147,7 +156,7 @@ impl Job<'_> {
                 let voters = voters(status).join(", ");
                 let message =
                     format!("nothing was changed: {old} was removed earlier, and the voters are now {voters}");
-                let hint = "to add another voter, use bankctl member promote or bankctl member add";
+                let hint = format!("to make {name} one more voter: bankctl member promote {name}");
                 Failure::new(FailKind::Refused, codes::UNKNOWN_MEMBER, message).hint(hint)
             }
         }
@@ -161,7 +170,10 @@ impl Job<'_> {
         let was_member = member(&status, self.old).is_some();
         for _ in 0..STEPS_MAX {
             match self.plan.next_step(&seats) {
-                Step::Add => add(self.node(), self.name, self.key, self.plan.votes, self.force).await?,
+                Step::Add => {
+                    let marker = addition_id(&status, self.old, self.key)?;
+                    add(self.node(), self.name, self.key, self.plan.votes, marker, self.force).await?;
+                }
                 Step::AwaitSuccessor => {
                     self.invite_if_absent(&status).await?;
                     // The operator needs the join file before the new member can start.

@@ -49,7 +49,7 @@ pub async fn run(dir: &Path, new: NewNode<'_>, by: Option<&str>, limit: Duration
         }
         layout.add_node_config(node)?;
         let key = key_line(&daemon, &layout, node).await?;
-        membership::add(&client, &name, membership::key(&key)?, votes, false).await?;
+        membership::add(&client, &name, membership::key(&key)?, votes, None, false).await?;
         create_data_dir(&daemon, &layout, &client, new).await?;
     } else if let Some((from, _)) = from {
         note(&format!("{node} has a data directory, so {} is not used", from.display()));
