@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftbank_api::catch_up::{CatchUp, Sample};
-use raftbank_api::member_health::MemberHealth;
+use raftbank_api::member_health::Condition;
 use raftbank_api::{FailKind, MemberPart, MemberStatus, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_frontend::members::leader_report;
@@ -22,7 +22,7 @@ const PATIENCE_MS: u64 = 30_000;
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Waits until a member works, and until it votes if it is joining. It fails after `limit`, or without one
-/// when the member has stalled. `consequence` begins that error.
+/// when the member has stalled or is out of disk space. `consequence` begins that error.
 pub async fn wait_until_caught_up(
     node: &NodeClient,
     name: &NodeName,
@@ -63,18 +63,18 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
     loop {
         let status = view().await?;
         let new = member(&status, name).ok_or_else(|| former::unknown(&status, name))?;
-        let is_working = is_working(node, new, goal.height(status.height)).await?;
-        if new.reachable && is_working && new.part != MemberPart::Joining {
+        let condition = condition(node, new, goal.height(status.height)).await?;
+        if new.reachable && condition == Condition::Working && new.part != MemberPart::Joining {
             return Ok(());
         }
         // A member that has not heard from a peer does not know the goal yet.
         if !new.reachable {
             goal.current = None;
         }
-        let progress = meter.measure(new, status.height, is_working);
+        let progress = meter.measure(new, status.height, condition);
         let is_too_late = match limit {
             Some(limit) => begun.elapsed() >= limit,
-            None => progress.is_stalled && begun.elapsed() >= timeout,
+            None => (progress.is_stalled || condition == Condition::OutOfSpace) && begun.elapsed() >= timeout,
         };
         if is_too_late {
             return Err(progress.failure(consequence));
@@ -89,10 +89,11 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
 
 /// Asks the leader whether the member works. If the leader does not say, a member works once it votes or has reached
 /// `goal_height`.
-async fn is_working(node: &NodeClient, new: &MemberStatus, goal_height: u64) -> Result<bool, Failure> {
+async fn condition(node: &NodeClient, new: &MemberStatus, goal_height: u64) -> Result<Condition, Failure> {
     Ok(match leader_report(node).await? {
-        Some(report) => report.member(new.number).is_some_and(MemberHealth::is_working),
-        None => new.part == MemberPart::Voter || new.height >= goal_height,
+        Some(report) => report.member(new.number).map_or(Condition::Unreachable, |health| health.condition),
+        None if new.part == MemberPart::Voter || new.height >= goal_height => Condition::Working,
+        None => Condition::Behind,
     })
 }
 
@@ -124,7 +125,7 @@ struct Meter {
 }
 
 impl Meter {
-    fn measure<'a>(&mut self, member: &'a MemberStatus, target: u64, is_working: bool) -> Progress<'a> {
+    fn measure<'a>(&mut self, member: &'a MemberStatus, target: u64, condition: Condition) -> Progress<'a> {
         let time_ms = u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         let now = Sample { time_ms, height: member.height, target };
         // Before its first report, a member that joins from a copy seems to be at block 0 too.
@@ -135,7 +136,7 @@ impl Meter {
         let catch_up = self.catch_up.get_or_insert(CatchUp::new(now));
         catch_up.observe(now);
         let is_stalled = catch_up.is_stalled(time_ms, PATIENCE_MS);
-        Progress { member, target, is_working, is_stalled, catch_up: *catch_up }
+        Progress { member, target, condition, is_stalled, catch_up: *catch_up }
     }
 }
 
@@ -144,7 +145,7 @@ struct Progress<'a> {
     member: &'a MemberStatus,
     /// The cluster's height.
     target: u64,
-    is_working: bool,
+    condition: Condition,
     is_stalled: bool,
     catch_up: CatchUp,
 }
@@ -154,7 +155,9 @@ impl Progress<'_> {
         let Self { member, target, .. } = self;
         let state = if !member.reachable {
             "unreachable".to_owned()
-        } else if !self.is_working && member.height >= *target {
+        } else if self.condition == Condition::OutOfSpace {
+            "out of disk space".to_owned()
+        } else if self.condition != Condition::Working && member.height >= *target {
             // It applies the blocks that it gets, whether or not it can store them.
             "does not store records".to_owned()
         } else if self.is_stalled {
@@ -166,7 +169,9 @@ impl Progress<'_> {
     }
 
     fn failure(&self, consequence: &str) -> Failure {
-        let hint = if self.member.reachable {
+        let hint = if self.condition == Condition::OutOfSpace {
+            format!("free up space on the machine of {}, and rerun this command", self.member.id)
+        } else if self.member.reachable {
             "rerun this command later, or wait longer with --timeout 10m".to_owned()
         } else {
             format!("start {}, and rerun this command", self.member.id)

@@ -40,7 +40,8 @@ fn without_leader(error: ApiError) -> Failure {
 /// Explains why a member was removed before its successor was added.
 pub fn removed_first(status: &StatusReply, old: &NodeName) -> String {
     let is_reachable = status.members.iter().any(|member| member.id == old.as_str() && member.reachable);
-    let state = if is_reachable { "does not keep up with the leader" } else { "is unreachable" };
+    let state =
+        if is_reachable { "does not keep up with the leader or is out of disk space" } else { "is unreachable" };
     let text = format!("{old} {state}, so it was removed first");
     if status.leader.as_ref() == Some(&status.node) {
         return text;

@@ -66,7 +66,15 @@ async fn run_woken_tasks() {
 pub async fn run(runtime: Runtime, driver: Driver) -> (Result<NodeExit, Failure>, Disk) {
     let ticker = Ticker::new(Duration::from_millis(runtime.tick_ms), runtime.started.elapsed());
     let members_version = runtime.node.members_version();
-    let mut event_loop = EventLoop { runtime, driver, ticker, members_version, known_version: 0, paused_since: None };
+    let mut event_loop = EventLoop {
+        runtime,
+        driver,
+        ticker,
+        members_version,
+        known_version: 0,
+        paused_since: None,
+        is_out_of_space: false,
+    };
     let result = event_loop.run().await;
     event_loop.log_notices().await;
     event_loop.runtime.notices.log_summary(true);
@@ -84,6 +92,8 @@ struct EventLoop {
     known_version: usize,
     /// Since when the node has waited for a lookup.
     paused_since: Option<Instant>,
+    /// What the node was last told about its disk space.
+    is_out_of_space: bool,
 }
 
 /// The reason for a wakeup.
@@ -299,12 +309,19 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Reports completed syncs and flushes to the node. Fails if the disk has failed or stalled.
+    /// Reports completed syncs, flushes and the disk space to the node. Fails if the disk has failed or stalled.
     fn poll_disk(&mut self) -> Result<(), Failure> {
         if let Some(error) = self.runtime.disk.failure(disk::STALL) {
             return Err(of_store(error));
         }
-        self.driver.synced(self.runtime.disk.durable());
+        // In this order, a probe is answered with the space that was measured for it.
+        let durable = self.runtime.disk.durable();
+        let is_out_of_space = self.runtime.space.is_out_of_space();
+        if is_out_of_space != self.is_out_of_space {
+            self.is_out_of_space = is_out_of_space;
+            self.driver.push(Event::DiskSpace { is_out_of_space });
+        }
+        self.driver.synced(durable);
         if let Some(event) = self.runtime.lookups.flushed().map_err(of_store)? {
             self.driver.push(event);
         }

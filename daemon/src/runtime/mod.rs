@@ -25,7 +25,7 @@ pub mod relay_list;
 pub mod relays;
 mod repair;
 pub mod scrub;
-mod space;
+pub mod space;
 pub mod story;
 pub mod supervisor;
 pub mod sync_times;

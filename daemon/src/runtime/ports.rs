@@ -25,6 +25,7 @@ use super::notices::Notices;
 use super::pace::CpuBudget;
 use super::relay_list::Relays;
 use super::scrub::Scrubber;
+use super::space::SpaceMonitor;
 use super::supervisor::Supervisor;
 use super::{WorkerEvent, faults, index_lag};
 
@@ -45,6 +46,8 @@ pub struct Runtime {
     pub reader: SledReader,
     /// Checks and repairs the sealed files.
     pub scrubber: Scrubber,
+    /// The free space on the disk.
+    pub space: SpaceMonitor,
     /// Limits the concurrent reads of old records.
     pub loads: Arc<Semaphore>,
     /// Slows background work down while the chain grows.
@@ -157,7 +160,7 @@ impl Ports for Runtime {
             status.findings.extend(self.relay_findings());
             status.findings.extend(self.scrubber.history_findings());
             // A diagnosis has the figures instead, which `doctor` judges itself.
-            status.findings.extend(self.scrubber.space_finding());
+            status.findings.extend(self.space.finding());
             status.findings.extend(index_lag::finding(self.reader.index().lag()));
         }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {

@@ -15,6 +15,7 @@ use raftbank_api::{Finding, MaintenanceReply, Scrub, StorageReply};
 use raftbank_store::{ScrubPosition, SledReader, StoreError, of_index};
 
 use super::repair::{self, Obstacle, Repairer};
+use super::space::SpaceMonitor;
 use super::{WorkerEvent, last_backup, space};
 use crate::config::Storage;
 
@@ -40,7 +41,6 @@ pub struct Scrubber {
 #[derive(Default)]
 struct Health {
     damage: Vec<Finding>,
-    space: Option<Finding>,
     obstacle: Option<Obstacle>,
     verification: Option<Finding>,
 }
@@ -51,6 +51,7 @@ struct Worker {
     health: Arc<Mutex<Health>>,
     stop: Receiver<()>,
     data_dir: PathBuf,
+    space: SpaceMonitor,
     /// When `health` was last updated.
     inspected: Cell<Instant>,
     settings: Storage,
@@ -62,6 +63,7 @@ impl Scrubber {
         reader: SledReader,
         data_dir: &Path,
         settings: Storage,
+        space: SpaceMonitor,
         to_loop: tokio::sync::mpsc::Sender<WorkerEvent>,
     ) -> std::io::Result<Self> {
         let last = read_numbers(&data_dir.join(RESULT_FILE));
@@ -84,6 +86,7 @@ impl Scrubber {
             health: Arc::clone(&health),
             stop,
             data_dir: data_dir.to_owned(),
+            space,
             inspected: Cell::new(Instant::now()),
             settings,
         };
@@ -106,11 +109,6 @@ impl Scrubber {
     /// Replaces the finding about unverified history.
     pub(super) fn set_verification(&self, finding: Option<Finding>) {
         lock(&self.health).verification = finding;
-    }
-
-    /// The finding about a lack of space.
-    pub fn space_finding(&self) -> Option<Finding> {
-        lock(&self.health).space.clone()
     }
 
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
@@ -237,10 +235,8 @@ impl Worker {
         self.inspected.set(Instant::now());
         let obstacle = lock(&self.health).obstacle.clone();
         let damage = repair::findings(&self.reader, obstacle.as_ref(), &self.data_dir);
-        let space = space::finding(&self.data_dir);
-        let mut health = lock(&self.health);
-        health.damage = damage;
-        health.space = space;
+        lock(&self.health).damage = damage;
+        self.space.measure();
     }
 
     /// A callback for each read, which keeps their rate, and returns false when the node stops. `report` gets their sum.

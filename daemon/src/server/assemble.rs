@@ -42,6 +42,7 @@ use crate::runtime::ports::{LOADS_MAX, Runtime};
 use crate::runtime::relay_list::Relays;
 use crate::runtime::relays::roster;
 use crate::runtime::scrub::Scrubber;
+use crate::runtime::space::SpaceMonitor;
 use crate::runtime::supervisor::Supervisor;
 use crate::runtime::{WorkerEvent, clock, event_loop, verification};
 
@@ -75,7 +76,9 @@ pub async fn run_node(
 ) -> Result<NodeExit, Failure> {
     let bound = bind_socket(&config).await?;
     let NodeParts { store, reader, genesis, opened, signers, joined, relays, secret, started, logging } = parts;
-    let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
+    let space = SpaceMonitor::new(&config.node.data_dir);
+    let probed = space.clone();
+    let disk = Disk::start(store, move || probed.measure()).map_err(Failure::io("cannot start the store thread"))?;
     let Opened { meta, durable, applied, state, peers, .. } = opened;
     let now = clock::now(started);
     let (mut node, opening) =
@@ -94,8 +97,9 @@ pub async fn run_node(
 
     let lookups =
         Lookups::start(reader.index().clone(), &to_loop).map_err(Failure::io("starting the lookup threads"))?;
-    let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, to_loop.clone())
-        .map_err(Failure::io("starting the scrub thread"))?;
+    let scrubber =
+        Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, space.clone(), to_loop.clone())
+            .map_err(Failure::io("starting the scrub thread"))?;
     let cpu_budget = CpuBudget::new(raftbank_index::parallel::cores());
     verification::start_if_due(reader.clone(), scrubber.clone(), cpu_budget.clone(), to_loop.clone())
         .map_err(Failure::io("starting the verification thread"))?;
@@ -121,6 +125,7 @@ pub async fn run_node(
         knows_leader,
         reader,
         scrubber,
+        space,
         notices: Notices::new(logging, config.log.blocks),
         worker_events,
         to_loop,

@@ -88,7 +88,8 @@ pub use search::{
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{
-    BackupVerification, FREE_BYTES_WARNING, LastBackup, MaintenanceReply, START_SPARE_BYTES, Scrub, StorageReply,
+    BackupVerification, FREE_BYTES_WARNING, LastBackup, MaintenanceReply, START_INODES, START_SPARE_BYTES, Scrub,
+    StorageReply,
 };
 pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
 pub use turnover::{TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};

@@ -78,6 +78,11 @@ impl MemberHealth {
         self.condition == Condition::Working
     }
 
+    /// Whether a lack of disk space is the reason why it does not work.
+    pub fn is_out_of_space(&self) -> bool {
+        self.condition == Condition::OutOfSpace
+    }
+
     /// Whether it receives the messages of this voter.
     pub fn hears(&self, other: &Self) -> bool {
         !self.unheard.contains(&other.number)
@@ -88,7 +93,7 @@ impl MemberHealth {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Condition {
-    /// It answers the leader, and stores its records in time.
+    /// It answers the leader, stores its records in time, and has the disk space to go on.
     Working,
     /// The leader does not hear it, or its binary is too old for the cluster.
     Unreachable,
@@ -98,6 +103,8 @@ pub enum Condition {
     Forked,
     /// It answers, but does not store records in time: it is catching up, or its disk has stalled.
     Behind,
+    /// It lacks the disk space to restart. It may still store records, but the next one can be its last.
+    OutOfSpace,
 }
 
 /// Returns the size of the largest group of these voters in which all hear each other.

@@ -49,6 +49,9 @@ pub const FREE_BYTES_WARNING: u64 = 1 << 30;
 /// The space that a start needs beyond the copy of the active log range.
 #[doc(hidden)]
 pub const START_SPARE_BYTES: u64 = 32 << 20;
+/// The files and directories that a start creates, at most.
+#[doc(hidden)]
+pub const START_INODES: u64 = 32;
 
 /// The response to `Maintenance`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

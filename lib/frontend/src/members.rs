@@ -172,13 +172,15 @@ impl Member {
         self.role == NodeRole::Leader.as_str()
     }
 
-    /// Says that a member stores no records in time, which its role and height do not show.
-    pub fn lag(&self) -> Option<String> {
-        let health = self.health.as_ref().filter(|health| health.condition == Condition::Behind)?;
-        Some(match health.lag_ms / 1_000 {
-            0 => "behind".to_owned(),
-            seconds => format!("{seconds} s behind"),
-        })
+    /// Says why a member does not work, if its role and height do not show that.
+    pub fn trouble(&self) -> Option<String> {
+        let health = self.health.as_ref()?;
+        match (health.condition, health.lag_ms / 1_000) {
+            (Condition::OutOfSpace, _) => Some("out of disk space".to_owned()),
+            (Condition::Behind, 0) => Some("behind".to_owned()),
+            (Condition::Behind, seconds) => Some(format!("{seconds} s behind")),
+            _ => None,
+        }
     }
 
     /// Marks a row that is second-hand or old. Empty if the member has responded itself.

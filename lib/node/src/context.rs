@@ -54,6 +54,7 @@ pub(crate) struct Context {
     more_follows: bool,
     has_stopped: bool,
     is_verbose: bool,
+    is_out_of_space: bool,
     actions: Vec<Action>,
     /// Responses to peers. They are sent last, after the commit index that they depend on.
     peer_responses: Vec<Action>,
@@ -89,6 +90,7 @@ impl Context {
             more_follows: false,
             has_stopped: false,
             is_verbose: false,
+            is_out_of_space: false,
             actions: Vec::new(),
             peer_responses: Vec::new(),
             is_tracing: false,
@@ -321,7 +323,19 @@ impl Context {
             }
         }
         let members = self.members.version();
-        self.send(to, Body::Beacon { height: standing.height, software, members });
+        self.send(
+            to,
+            Body::Beacon { height: standing.height, software, members, is_out_of_space: self.is_out_of_space },
+        );
+    }
+
+    /// Returns whether this node lacks the disk space to go on or to restart.
+    pub fn is_out_of_space(&self) -> bool {
+        self.is_out_of_space
+    }
+
+    pub fn set_out_of_space(&mut self, is_out_of_space: bool) {
+        self.is_out_of_space = is_out_of_space;
     }
 
     /// Returns whether a peer may get promises and reports of the chain, given whether its beacon has announced them.

@@ -79,6 +79,12 @@ pub enum Event {
         /// How long the call has taken so far.
         age_ms: u64,
     },
+    /// The disk has become too full for this node to go on or to restart, or has space again. If a probe's write finds
+    /// that, this event precedes its `Synced`.
+    DiskSpace {
+        /// Whether space is lacking now.
+        is_out_of_space: bool,
+    },
     /// The result of `Action::Load`.
     Loaded {
         /// The peer that needs the records.

@@ -86,6 +86,8 @@ pub enum Body {
         software: String,
         /// The version of its latest member list.
         members: u64,
+        /// Whether it lacks the disk space to go on or to restart.
+        is_out_of_space: bool,
     },
     /// Sent to a peer with an older member list, which might otherwise know none of the current leaders.
     Members {
@@ -191,6 +193,8 @@ pub enum Body {
         term: u64,
         /// As in `Probe`.
         number: u64,
+        /// As in `Beacon`, but measured for this probe.
+        is_out_of_space: bool,
     },
 }
 

@@ -59,6 +59,7 @@ impl Node {
             Event::OldClients(clients) => self.survey.set_old_clients(clients),
             Event::Synced { group } => self.synced(group),
             Event::StoreBusy { age_ms } => self.disk.store_busy(age_ms, &self.cx),
+            Event::DiskSpace { is_out_of_space } => self.space_changed(is_out_of_space),
             Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
             Event::RootRead { peer, size, root } => self.root_read(peer, size, root),
             Event::Fetched { job, fetched } => self.fetched(job, fetched),
@@ -174,7 +175,8 @@ impl Node {
             }
             if self.leadership.is_stopping() {
                 let can_transfer = !self.batcher.is_busy() && self.peers.has_quorum(&self.cx);
-                self.inputs.extend(self.leadership.step_down(can_transfer));
+                let successor = self.successor_with_space();
+                self.inputs.extend(self.leadership.step_down(can_transfer, successor));
             }
         }
         self.inputs.pop_front()

@@ -3,6 +3,7 @@
 mod cluster;
 mod disks;
 mod fixture;
+mod full_member;
 mod journal;
 mod logs;
 mod mount;

@@ -181,6 +181,8 @@ pub struct Machine {
     pub healthy_sync_us: (u64, u64),
     /// Whether its syncs wait until further notice.
     pub is_disk_hung: bool,
+    /// Whether its disk is too full for a start. A process that runs already goes on for a while.
+    pub is_disk_full: bool,
     /// Whether it exited with code 6 and waits for its operator.
     pub refused: bool,
     /// Whether it ran with a corrupted balance, so that its log may hold a block that no other node accepts.
@@ -218,6 +220,7 @@ impl Machine {
             sync_us,
             healthy_sync_us: sync_us,
             is_disk_hung: false,
+            is_disk_full: false,
             refused: false,
             rolled_back: false,
             is_copy: false,

@@ -115,7 +115,7 @@ impl World {
         let seed = self.kernel.rng.any();
         let now_us = self.kernel.now_us;
         let machine = &mut self.machines[node.position()];
-        if machine.process.is_some() || machine.gone {
+        if machine.process.is_some() || machine.gone || machine.is_disk_full {
             return Ok(());
         }
         match machine.start(&self.spec, self.relays.len(), seed, now_us) {

@@ -81,8 +81,8 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Starts the thread, which owns `store` from now on.
-    pub fn start<S: Store + 'static>(store: S) -> std::io::Result<Self> {
+    /// Starts the thread, which owns `store` from now on. It calls `on_probe` before it writes a leader's probe.
+    pub fn start<S: Store + 'static>(store: S, on_probe: impl Fn() + Send + 'static) -> std::io::Result<Self> {
         let (jobs, queue) = mpsc::channel();
         let shared = Arc::new(Shared {
             durable: AtomicU64::new(0),
@@ -93,8 +93,9 @@ impl Disk {
             wake: Notify::new(),
         });
         let worker = Arc::clone(&shared);
-        let thread =
-            std::thread::Builder::new().name("store".to_owned()).spawn(move || work(store, &queue, &worker))?;
+        let thread = std::thread::Builder::new()
+            .name("store".to_owned())
+            .spawn(move || work(store, &queue, &worker, &on_probe))?;
         Ok(Self { staged: Vec::new(), jobs, shared, thread })
     }
 
@@ -183,8 +184,8 @@ fn panicked() -> StoreError {
     StoreError::Io { what: "the store thread panicked".to_owned(), source }
 }
 
-fn work<S: Store>(mut store: S, queue: &Receiver<Job>, shared: &Shared) -> Result<(), StoreError> {
-    let Err(error) = run(&mut store, queue, shared) else { return store.close() };
+fn work<S: Store>(mut store: S, queue: &Receiver<Job>, shared: &Shared, on_probe: &dyn Fn()) -> Result<(), StoreError> {
+    let Err(error) = run(&mut store, queue, shared, on_probe) else { return store.close() };
     // Neither closed nor dropped: a failed sync must not be retried.
     std::mem::forget(store);
     *shared.failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
@@ -193,7 +194,7 @@ fn work<S: Store>(mut store: S, queue: &Receiver<Job>, shared: &Shared) -> Resul
 }
 
 /// Runs until `Close` or the first error. Each round writes all queued batches, and then syncs once.
-fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Result<(), StoreError> {
+fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared, on_probe: &dyn Fn()) -> Result<(), StoreError> {
     let mut watermark = WatermarkTimer { synced_at: Instant::now(), is_stale: false };
     loop {
         let first = match wait_for_job(queue, &watermark) {
@@ -210,6 +211,9 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
             };
             for Queued { group, batch, bytes } in batches {
                 shared.set_busy();
+                if batch.is_probe {
+                    on_probe();
+                }
                 store.write(&batch)?;
                 newest_group = group.or(newest_group);
                 watermark.is_stale = true;

@@ -94,7 +94,7 @@ fn wait_until(what: &str, done: impl Fn() -> bool) {
 fn queued_batches_share_one_sync() {
     let (spy, seen, gate) = spy();
     let held = gate.lock().expect("not poisoned");
-    let mut disk = Disk::start(spy).expect("started");
+    let mut disk = Disk::start(spy, || {}).expect("started");
     persist(&mut disk, Some(1), batch(1));
     wait_until("the first write", || !seen.lock().expect("not poisoned").written.is_empty());
     // These queue up while the first sync is blocked.
@@ -116,7 +116,7 @@ fn queued_batches_share_one_sync() {
 #[test]
 fn staged_batches_share_one_sync_and_survive_closing() {
     let (spy, seen, _gate) = spy();
-    let mut disk = Disk::start(spy).expect("started");
+    let mut disk = Disk::start(spy, || {}).expect("started");
     disk.stage(None, batch(1));
     assert!(disk.has_staged());
     assert!(!disk.has_staged_group());
@@ -135,7 +135,7 @@ fn staged_batches_share_one_sync_and_survive_closing() {
 #[test]
 fn batch_without_a_group_is_written_but_not_synced() {
     let (spy, seen, _gate) = spy();
-    let mut disk = Disk::start(spy).expect("started");
+    let mut disk = Disk::start(spy, || {}).expect("started");
     persist(&mut disk, None, batch(1));
     wait_until("the write", || seen.lock().expect("not poisoned").written == [1]);
     assert_eq!(disk.durable(), 0);
@@ -150,7 +150,7 @@ fn batch_without_a_group_is_written_but_not_synced() {
 fn nothing_is_durable_after_a_failed_write() {
     let (mut spy, seen, _gate) = spy();
     spy.fail_write = Some(2);
-    let mut disk = Disk::start(spy).expect("started");
+    let mut disk = Disk::start(spy, || {}).expect("started");
     persist(&mut disk, Some(1), batch(1));
     wait_until("group 1", || disk.durable() == 1);
     persist(&mut disk, Some(2), batch(2));
@@ -166,7 +166,7 @@ fn nothing_is_durable_after_a_failed_write() {
 fn failed_sync_is_reported_once_and_never_retried() {
     let (mut spy, seen, _gate) = spy();
     spy.fail_sync = Some(1);
-    let mut disk = Disk::start(spy).expect("started");
+    let mut disk = Disk::start(spy, || {}).expect("started");
     persist(&mut disk, Some(1), batch(1));
     let mut failure = None;
     let started = Instant::now();
@@ -185,7 +185,7 @@ fn failed_sync_is_reported_once_and_never_retried() {
 fn stalled_sync_is_a_disk_failure() {
     let (spy, _, gate) = spy();
     let held = gate.lock().expect("not poisoned");
-    let mut disk = Disk::start(spy).expect("a thread");
+    let mut disk = Disk::start(spy, || {}).expect("a thread");
     assert!(disk.failure(Duration::ZERO).is_none(), "nothing is under way");
     persist(&mut disk, Some(1), batch(1));
     wait_until("the sync is under way", || disk.failure(Duration::ZERO).is_some());

@@ -269,6 +269,8 @@ impl Samples {
             let labels = [("node", node), ("member", member.name.as_str()), ("part", part_label(member.part))];
             let help = "1 if the node's leader can count on the member";
             self.set("node_member_working", help, &labels, f64::from(member.is_working()));
+            let help = "1 if the member does not work because it lacks the disk space to restart";
+            self.set("node_member_out_of_space", help, &labels, f64::from(member.is_out_of_space()));
             let help = "Age of the oldest record that the member has not stored";
             self.set("node_member_lag_seconds", help, &labels, seconds(member.lag_ms, 1e3));
         }

@@ -69,6 +69,7 @@ enum Impairment {
     Fenced,
     Leaderless,
     Unreachable,
+    OutOfSpace,
     Stalled,
     Behind,
     Joining,
@@ -165,7 +166,9 @@ impl Evidence<'_> {
     /// Counts the voters that follow the leader, whether or not they keep up.
     fn connected_voters(&self, report: &LeaderReport) -> usize {
         let impairments = report.voters().map(|voter| self.impairment(voter));
-        impairments.filter(|it| matches!(it, None | Some(Impairment::Stalled | Impairment::Behind))).count()
+        impairments
+            .filter(|it| matches!(it, None | Some(Impairment::OutOfSpace | Impairment::Stalled | Impairment::Behind)))
+            .count()
     }
 
     fn impairment(&self, member: &MemberHealth) -> Option<Impairment> {
@@ -175,7 +178,8 @@ impl Evidence<'_> {
         let is_on_fork = is_leaderless && own.is_some_and(|own| has_finding(own, "cluster.forked"));
         let is_joining = member.part == MemberPart::Joining;
         // The leader's heartbeats queue behind the records of a member that is far behind, so it may doubt its leader.
-        let is_far_behind = member.condition == Condition::Behind && member.lag_ms >= LAG_MS_MAX;
+        let is_far_behind =
+            matches!(member.condition, Condition::Behind | Condition::OutOfSpace) && member.lag_ms >= LAG_MS_MAX;
         Some(match member.condition {
             _ if own.is_some_and(is_fenced) => Impairment::Fenced,
             _ if is_on_fork || role == FORKED => Impairment::Forked,
@@ -185,6 +189,8 @@ impl Evidence<'_> {
             Condition::CutOff => Impairment::Leaderless,
             Condition::Unreachable if own.is_some() => Impairment::Leaderless,
             Condition::Unreachable => Impairment::Unreachable,
+            Condition::OutOfSpace => Impairment::OutOfSpace,
+            _ if own.is_some_and(is_out_of_space) => Impairment::OutOfSpace,
             _ if is_joining => Impairment::Joining,
             _ if own.is_some_and(is_stalled) => Impairment::Stalled,
             Condition::Working => return None,
@@ -220,7 +226,10 @@ impl Evidence<'_> {
             }
             tolerance = tolerance.min(spare);
         }
+        let is_full = |voter| self.impairment(voter) == Some(Impairment::OutOfSpace);
+        let needs_full_voter = working.len() < report.quorum() && report.voters().any(is_full);
         let mut outlook = match tolerance {
+            _ if needs_full_voter => "Payments can stop at any moment.".to_owned(),
             0 if voters == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
             0 => "One more failure would stop payments.".to_owned(),
             _ if impaired.is_empty() => format!("{tolerance} of the {voters} voters can fail."),
@@ -272,7 +281,10 @@ impl Evidence<'_> {
         let can_vote = |voter: &&MemberHealth| {
             reaches(status, &voter.name)
                 && !self.stopped.contains(&voter.name)
-                && matches!(self.impairment(voter), None | Some(Impairment::Leaderless | Impairment::Stalled))
+                && matches!(
+                    self.impairment(voter),
+                    None | Some(Impairment::Leaderless | Impairment::OutOfSpace | Impairment::Stalled)
+                )
         };
         estimate(status, self.nodes, &self.rows).voters().filter(can_vote).count()
     }
@@ -292,6 +304,7 @@ impl Evidence<'_> {
                 Impairment::Fenced => "fenced",
                 Impairment::Leaderless => leaderless,
                 Impairment::Unreachable => "unreachable",
+                Impairment::OutOfSpace => "out of disk space",
                 Impairment::Stalled => "stalled",
                 Impairment::Behind => "behind",
                 Impairment::Joining => "catching up and cannot vote yet",
@@ -351,6 +364,10 @@ fn waits_for_leader(status: &StatusReply) -> bool {
 fn is_stalled(status: &StatusReply) -> bool {
     let mut problems = status.findings.iter().filter(|finding| finding.level == Level::Problem);
     problems.any(|finding| ["disk.sync", "cluster.behind", "cluster.denied"].contains(&finding.check.as_str()))
+}
+
+fn is_out_of_space(status: &StatusReply) -> bool {
+    status.findings.iter().any(|finding| finding.check == "disk.space" && finding.level == Level::Problem)
 }
 
 fn is_fenced(status: &StatusReply) -> bool {

@@ -158,3 +158,16 @@ fn voter_whose_machine_runs_the_only_relay_cannot_fail() {
     assert_eq!(explain(1), "n1 leads. The only relay runs on a voter's machine. One more failure would stop payments.");
     assert_eq!(explain(2), "n1 leads. 1 of the 3 voters can fail.");
 }
+
+#[test]
+fn voter_that_is_out_of_space_is_no_spare() {
+    let expected = "n1 leads. n3 is out of disk space. One more failure would stop payments.";
+    assert_eq!(Verdict::of(&[informed(Condition::OutOfSpace, |_| {})], &[]).explanation, expected);
+    let own_word = with_finding(following("n3", "n1", ALL), "disk.space");
+    assert_eq!(Verdict::of(&[informed(Condition::Working, |_| {}), own_word], &[]).explanation, expected);
+
+    let two = informed(Condition::OutOfSpace, |report| report.members[0].condition = Condition::OutOfSpace);
+    let verdict = Verdict::of(&[two], &[]);
+    assert_eq!(verdict.explanation, "n1 leads. n1 and n3 are out of disk space. Payments can stop at any moment.");
+    assert_eq!((verdict.availability, verdict.fault_tolerance), (Availability::Available, Some(0)));
+}

@@ -62,6 +62,7 @@ impl Victim<'_> {
                 height: program.near(self.node.state().tip().height),
                 software: String::from_utf8_lossy(program.chunk()).into_owned(),
                 members: program.byte().into(),
+                is_out_of_space: program.byte() % 2 == 1,
             },
             17 => Body::Refused { incarnation: program.near(self.incarnation), why: DropReason::OtherIncarnation },
             23 => {

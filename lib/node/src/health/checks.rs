@@ -91,6 +91,7 @@ impl Node {
             self.leader_unresponsive(),
             self.voters_without_leader(),
             self.voters_behind(report.as_ref()),
+            self.members_out_of_space(report.as_ref()),
             self.unsigned_change(),
             behind,
             self.peers.ledger_time_frozen(self.chain.state().tip().time_ms, &self.cx),

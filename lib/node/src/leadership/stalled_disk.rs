@@ -69,7 +69,12 @@ impl Node {
         if !rules::yields_leadership(self.disk.is_stalled(), prompt.len(), self.cx.quorum()) {
             return;
         }
-        let successor = prompt[latency.attempts % prompt.len()];
+        let has_space = |id: &NodeId| self.peers.get(*id).is_some_and(|peer| !peer.is_out_of_space);
+        let candidates: Vec<NodeId> = prompt.into_iter().filter(has_space).collect();
+        if candidates.is_empty() {
+            return;
+        }
+        let successor = candidates[latency.attempts % candidates.len()];
         latency.attempts += 1;
         latency.next_attempt_ms = now_ms + RETRY_ELECTIONS * self.cx.election_ms();
         let to = self.cx.members().get(successor.0).expect("a voter is a member").name.clone();

@@ -108,7 +108,7 @@ impl Leadership {
 
     /// Returns the next input for consensus during a shutdown. `can_transfer` means that no block is in flight and a
     /// successor is reachable.
-    pub fn step_down(&mut self, can_transfer: bool) -> Option<Input> {
+    pub fn step_down(&mut self, can_transfer: bool, successor: Option<NodeId>) -> Option<Input> {
         if !self.is_leader() {
             return self.become_ineligible();
         }
@@ -117,7 +117,7 @@ impl Leadership {
         }
         self.transferring = true;
         self.awaits_successor = true;
-        Some(Input::TransferLeadership(None))
+        Some(Input::TransferLeadership(successor))
     }
 
     fn become_ineligible(&mut self) -> Option<Input> {

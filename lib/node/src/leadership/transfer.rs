@@ -61,6 +61,9 @@ impl Node {
             Condition::Behind if is_active => {
                 Err(("member_behind", format!("{name} is behind or has a stalled disk; wait until it has caught up")))
             }
+            Condition::OutOfSpace => {
+                Err(("member_behind", format!("{name} is out of disk space; free up space on its machine first")))
+            }
             _ => Err(("member_unreachable", format!("the leader, {own}, has no contact with {name}"))),
         }
     }

@@ -1,7 +1,7 @@
 //! Disk probes: fresh proof that a member can still store records, without a record.
 //!
-//! The leader asks every member to rewrite a few bytes and sync them. A member before 0.9.0 is not asked, and is judged
-//! by the records alone.
+//! The leader asks every member to rewrite a few bytes and sync them. That succeeds on a full disk, so the answer also
+//! says whether there is space. A member before 0.9.0 is not asked, and is judged by the records alone.
 
 use raftbank_api::member_health::Condition;
 use raftbank_consensus::{NodeId, Term};
@@ -61,7 +61,7 @@ impl Node {
         if leader == self.cx.id() {
             self.probe_answered(leader, term, number);
         } else {
-            self.cx.send(leader, Body::Probed { term, number });
+            self.cx.send(leader, Body::Probed { term, number, is_out_of_space: self.cx.is_out_of_space() });
         }
     }
 
@@ -75,11 +75,12 @@ impl Node {
         }
     }
 
-    /// Returns whether a member works, and has shown it since the probe began.
+    /// Returns whether a member keeps up, and has shown it since the probe began. The leader then also knows whether it
+    /// has disk space.
     pub(crate) fn has_passed(&self, id: NodeId, probe: Probe) -> bool {
         let Some(monitor) = &self.monitor else { return false };
         let engine = self.engine.status();
-        self.condition(id, &engine) == Condition::Working
+        self.replication(id, &engine) == Condition::Working
             && monitor.has_answered(id, probe.number)
             && self.stored_by(id, &engine) >= probe.last_index
     }

@@ -21,6 +21,14 @@ const REPEAT_HEARTBEATS: u64 = 10;
 impl Node {
     /// Decides whether a member works. Only a leader can tell.
     pub(crate) fn condition(&self, id: NodeId, engine: &Status) -> Condition {
+        match self.replication(id, engine) {
+            Condition::Working | Condition::Behind if self.is_out_of_space(id) => Condition::OutOfSpace,
+            condition => condition,
+        }
+    }
+
+    /// Returns a member's condition apart from its disk space: whether it follows this leader and keeps up.
+    pub(super) fn replication(&self, id: NodeId, engine: &Status) -> Condition {
         let Some(monitor) = &self.monitor else { return Condition::Unreachable };
         let silent_ticks = engine.peers.iter().find(|peer| peer.id == id).map_or(0, |peer| peer.silent_ticks);
         let has_joined_term = self.stored_by(id, engine) >= monitor.first_index;
@@ -37,10 +45,10 @@ impl Node {
         }
     }
 
-    /// Returns whether a member does not work, and is not merely about to store the first record of a new leader.
+    /// Returns whether a member does not keep up, and is not merely about to store the first record of a new leader.
     pub(super) fn has_failed(&self, id: NodeId) -> bool {
         let engine = self.engine.status();
-        match self.condition(id, &engine) {
+        match self.replication(id, &engine) {
             Condition::Working => false,
             Condition::Behind => self.overdue_ms(id, &engine) >= self.lag_limit_ms(),
             _ => true,
@@ -98,12 +106,14 @@ impl Node {
             health.incarnation = self.peers.incarnation(id);
             report.members.push(health);
         }
-        let working: Vec<_> = report.voters().filter(|it| it.is_working()).map(|it| NodeId(it.number)).collect();
-        report.is_stalled = working.len() < report.quorum() || self.health.reports_stalled_commit();
-        let relays = self.relays_shared_by(&working);
+        // A voter that is out of space helps to commit for as long as it lasts.
+        let voters = report.voters().map(|voter| NodeId(voter.number));
+        let storing: Vec<_> = voters.filter(|id| self.replication(*id, &engine) == Condition::Working).collect();
+        report.is_stalled = storing.len() < report.quorum() || self.health.reports_stalled_commit();
+        let relays = self.relays_shared_by(&storing);
         report.relays_listed = count(self.peers.relays().len());
         report.relays_working = count(relays);
-        report.are_relays_on_voters = self.relay_hosts(&working).is_some_and(|hosts| hosts >= relays);
+        report.are_relays_on_voters = self.relay_hosts(&storing).is_some_and(|hosts| hosts >= relays);
         report
     }
 

@@ -191,6 +191,7 @@ impl Node {
             Condition::Unreachable | Condition::CutOff => "is down or cut off",
             Condition::Forked => "is on a forked ledger",
             Condition::Behind => "is behind or has a stalled disk",
+            Condition::OutOfSpace => "is out of disk space",
             // It has failed too recently for the leader to know how.
             _ => "is down, cut off or has a stalled disk",
         }

@@ -11,6 +11,7 @@
 //! - The leader's refusals are not recorded. The request id stays free, and older binaries never see the request.
 //! - Unless forced, the voters change only if a quorum of them has just shown that it can sign the change.
 //! - Unless forced, a quorum of the resulting voters has just shown that it works, and so has a member that is promoted.
+//! - Neither quorum includes a member that is out of disk space, unless the change is needed to get rid of that member.
 //! - Neither the voters nor the feature level change again until that quorum has signed.
 //! - The feature level rises only if every member has just confirmed that it supports the new one.
 

@@ -78,7 +78,8 @@ impl Node {
             return Some(Err(error));
         }
         let can_sign = |id: NodeId| {
-            id == self.cx.id() || rules::can_sign(self.peers.is_reachable(id, &self.cx), check.confirmed.contains(&id))
+            let has_shown = rules::can_sign(self.peers.is_reachable(id, &self.cx), check.confirmed.contains(&id));
+            (id == self.cx.id() || has_shown) && (!self.is_out_of_space(id) || self.is_way_out_for(id, change))
         };
         let has_passed = |id: NodeId| check.probe.is_some_and(|probe| self.has_passed(id, probe));
         let is_ready = |id: NodeId| rules::is_ready_to_vote(can_sign(id), has_passed(id));
@@ -91,6 +92,17 @@ impl Node {
         let available_ms = self.tracker.get(check.ticket)?.deadline_ms.saturating_sub(check.since_ms);
         let timeout_ms = signer_timeout_ms(&self.cx).min(available_ms * 2 / 3);
         (self.cx.since_ms(check.since_ms) >= timeout_ms).then_some(Err(error))
+    }
+
+    /// Returns whether a change may rely on a voter that is out of space, because that voter could otherwise never
+    /// leave: one of two voters must sign its own removal, and the only voter must first get a successor.
+    fn is_way_out_for(&self, id: NodeId, change: &MemberChange) -> bool {
+        let members = self.chain.state().members();
+        match change {
+            MemberChange::Remove { name } => members.named(name).is_some_and(|(number, _)| number == id.0),
+            MemberChange::Promote { .. } => members.voters().all(|(number, _)| number == id.0),
+            _ => false,
+        }
     }
 
     /// Sends the challenges once per heartbeat, because frames get lost.

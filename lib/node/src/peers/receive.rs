@@ -100,7 +100,7 @@ impl Node {
             }
             Body::Report(report) => self.report_received(from, report),
             Body::Probe { term, number } => self.probe_received(from, term, number),
-            Body::Probed { term, number } => self.probe_answered(from, term, number),
+            Body::Probed { term, number, .. } => self.probe_answered(from, term, number),
             Body::Refused { .. } => {} // handled by `Peers::open`
         }
     }

@@ -31,6 +31,8 @@ pub(crate) struct Peer {
     pub log_end: Option<LogEnd>,
     /// The voters that it did not hear, as of its last beacon.
     pub unheard: Vec<NodeId>,
+    /// Whether it lacks disk space, as of its last beacon or answer to a probe.
+    pub is_out_of_space: bool,
     /// Its wall clock as of its last message.
     pub wall_ms: u64,
     /// Its program as of its last beacon.
@@ -262,6 +264,9 @@ impl Peers {
         peer.last_heard_ms = Some(cx.now_ms());
         peer.wall_ms = wall_ms;
         peer.last_drop = None;
+        if let Body::Beacon { is_out_of_space, .. } | Body::Probed { is_out_of_space, .. } = body {
+            peer.is_out_of_space = is_out_of_space;
+        }
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
             peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));

@@ -238,7 +238,11 @@ fn catching_up_is_a_note_and_stalling_a_problem() {
     let ahead = (leader + 2) % 3;
     cluster.blocked.insert((ahead, follower));
     let step = |cluster: &mut Cluster, id: &str| {
-        cluster.inject(ahead, follower, Body::Beacon { height: 1_000, software: String::new(), members: 1 });
+        cluster.inject(
+            ahead,
+            follower,
+            Body::Beacon { height: 1_000, software: String::new(), members: 1, is_out_of_space: false },
+        );
         cluster.write(leader, id, credit("alice", 1));
         cluster.run_ms(200);
     };

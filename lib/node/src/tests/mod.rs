@@ -17,6 +17,7 @@ mod duplicates;
 mod evictions;
 mod fencing;
 mod forks;
+mod full_disk;
 mod group_commit;
 mod health;
 mod holds;

@@ -29,7 +29,12 @@ fn any_body() -> impl Strategy<Value = Body> {
     prop_oneof![
         (call(), request).prop_map(|(call, request)| Body::Forward { call, request }),
         (call(), any::<bool>()).prop_map(move |(call, some)| Body::Answer { call, reply: some.then(|| reply.clone()) }),
-        (any::<u64>(), "\\PC{0,99}").prop_map(|(height, software)| Body::Beacon { height, software, members: height }),
+        (any::<u64>(), "\\PC{0,99}").prop_map(|(height, software)| Body::Beacon {
+            height,
+            software,
+            members: height,
+            is_out_of_space: false
+        }),
         any::<(u64, [u8; 32], [u8; 32])>().prop_map(|(size, root, key)| Body::SignHead { size, root, key }),
         any::<(u64, [u8; 32], [u8; 32])>().prop_map(|(size, root, key)| Body::HaveHead { size, root, key }),
         (any::<(u64, [u8; 32])>(), vec(any::<u8>(), 0..80)).prop_map(|((size, key), signature)| Body::HeadSigned {

@@ -127,7 +127,7 @@ fn follower_that_missed_the_upgrade_keeps_the_condition() {
         cluster.restart(follower, |_| ());
         if has_old_beacon {
             let software = Software::announce("0.5.0", LEVEL_SETTINGS - 1);
-            cluster.inject(leader, follower, Body::Beacon { height: 1, software, members: 1 });
+            cluster.inject(leader, follower, Body::Beacon { height: 1, software, members: 1, is_out_of_space: false });
         }
         let write = cluster.send(follower, conditional("late"));
         // It learns who leads before any beacon arrives.

@@ -85,6 +85,7 @@ impl World {
         if let Some(standby) = self.careless.doomed.take() {
             self.break_machine(standby);
         }
+        self.exhaust_full_disks();
         if commits {
             self.counts.commands_survived += 1;
             self.require_payment(&format!("the cluster committed before {done}"))?;

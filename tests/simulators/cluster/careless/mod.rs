@@ -1,7 +1,7 @@
 //! A careless operator, who never forces anything. In some runs it takes over once the cluster has recovered.
 //!
-//! Each round has faults that last until its end: dead processes, hung disks and cut links, often on a ledger without
-//! traffic. The operator then does one of three things, and each has its property:
+//! Each round has faults that last until its end: dead processes, hung or full disks and cut links, often on a ledger
+//! without traffic. The operator then does one of three things, and each has its property:
 //!
 //! - `recreation` reuses old join files and copies. No acknowledged payment is lost.
 //! - `commands` changes random members, and abandons commands halfway. A cluster that commits before a command also
@@ -93,14 +93,37 @@ impl World {
         Ok(())
     }
 
-    /// Kills a machine's process, or hangs its disk.
+    /// Kills a machine's process, or fills or hangs its disk.
     fn break_machine(&mut self, node: NodeId) {
-        if self.kernel.rng.chance(500) {
+        if self.kernel.rng.chance(400) {
             self.kernel.line(format_args!("{node:?} dies"));
             self.process_gone(node);
+        } else if self.kernel.rng.chance(333) {
+            self.kernel.line(format_args!("the disk of {node:?} fills up"));
+            self.set_disk_full(node, true);
         } else {
             self.kernel.line(format_args!("the disk of {node:?} hangs"));
             self.machine_mut(node).is_disk_hung = true;
+        }
+    }
+
+    fn set_disk_full(&mut self, node: NodeId, is_full: bool) {
+        let machine = self.machine_mut(node);
+        let was_full = std::mem::replace(&mut machine.is_disk_full, is_full);
+        if let Some(process) = &mut machine.process
+            && was_full != is_full
+        {
+            process.driver.push(raftbank_node::Event::DiskSpace { is_out_of_space: is_full });
+            self.turn_soon(node);
+        }
+    }
+
+    /// Ends the processes on full disks, as a later write would.
+    fn exhaust_full_disks(&mut self) {
+        for node in self.ids() {
+            if self.machine(node).is_disk_full {
+                self.process_gone(node);
+            }
         }
     }
 
@@ -111,6 +134,7 @@ impl World {
         self.heal_links();
         for node in self.ids() {
             self.machine_mut(node).is_disk_hung = false;
+            self.set_disk_full(node, false);
             self.later(1, Event::Start(node));
         }
     }
@@ -120,10 +144,12 @@ impl World {
     }
 
     fn is_intact(&self, node: NodeId) -> bool {
-        self.machines.get(node.position()).is_some_and(|machine| machine.runs() && !machine.is_disk_hung)
+        self.machines
+            .get(node.position())
+            .is_some_and(|machine| machine.runs() && !machine.is_disk_hung && !machine.is_disk_full)
     }
 
-    /// Whether a member can really store the leader's records, whatever the nodes believe.
+    /// Whether a member can really go on storing the leader's records, whatever the nodes believe.
     fn truly_works(&self, node: NodeId) -> bool {
         let is_linked = |leader| self.kernel.links.open(leader, node) && self.kernel.links.open(node, leader);
         self.is_intact(node) && self.leader().is_some_and(is_linked)

@@ -40,6 +40,10 @@ impl World {
             self.process_gone(node);
             stopped.push(node);
         }
+        // Without a voter to spare, the verdict promises nothing beyond the present.
+        if tolerance > 0 {
+            self.exhaust_full_disks();
+        }
         self.counts.verdicts_tested += 1;
         self.require_payment(&format!("{asked:?} said {:?}, and only {stopped:?} were stopped", verdict.explanation))
     }

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use raftbank_api::{FREE_BYTES_WARNING, Finding, FolderFigures, START_SPARE_BYTES};
+use raftbank_api::{FREE_BYTES_WARNING, Finding, FolderFigures, START_INODES, START_SPARE_BYTES};
 
 use super::backup_space;
 use super::view::HostView;
@@ -17,8 +17,6 @@ const MAKE_ROOM: &str = "free up space or move to a larger disk (runbook.md, Lar
 const FREE_BYTES_PROBLEM: u64 = 64 << 20;
 /// With a smaller share of the file system free, an operator should act.
 const FREE_PERCENT_WARNING: u64 = 10;
-/// The files and directories that a start creates, at most.
-const START_INODES: u64 = 32;
 /// The first data format with log ranges and an index.
 const RANGES_FORMAT: u32 = 9;
 

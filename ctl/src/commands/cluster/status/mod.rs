@@ -195,6 +195,7 @@ pub fn add_health(rows: &mut Value, report: Option<&LeaderReport>) {
         if let Some(health) = report.members.iter().find(|health| row["id"] == health.name) {
             row["working"] = json!(health.is_working());
             row["lag_ms"] = json!(health.lag_ms);
+            row["out_of_space"] = json!(health.is_out_of_space());
         }
     }
 }
@@ -309,7 +310,7 @@ fn member_table(members: &[Member]) -> String {
     let rows = members.iter().map(|member| {
         [
             member.id.clone(),
-            member.lag().map_or_else(|| member.role.to_owned(), |lag| format!("{}, {lag}", member.role)),
+            member.trouble().map_or_else(|| member.role.to_owned(), |trouble| format!("{}, {trouble}", member.role)),
             or_unknown(member.term.map(|term| term.to_string())),
             or_unknown(member.height.map(|height| height.to_string())),
             or_unknown(member.head.map(|head| hex::encode(&head[..6]))),

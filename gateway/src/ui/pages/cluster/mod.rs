@@ -124,7 +124,7 @@ fn members(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                 @for member in &snapshot.members { tbody {
                     tr {
                         th scope="row" { (member.id) }
-                        td { (member.role) @if let Some(lag) = member.lag() { ", " (lag) } span.faint { (member.source()) } }
+                        td { (member.role) @if let Some(why) = member.trouble() { ", " (why) } span.faint { (member.source()) } }
                         td.number { (known(member.term)) }
                         td.number { (known(member.height)) }
                         @if sees_all { td.wide { @if let Some(head) = member.head { (short_hash(Hash(head), 6)) } } }

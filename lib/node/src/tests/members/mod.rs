@@ -70,11 +70,17 @@ fn new_member_catches_up_and_counts_for_the_quorum() {
 
 pub(super) fn with_learner() -> (Cluster, usize, usize) {
     let (mut cluster, leader) = Cluster::with_leader(3);
+    let learner = add_learner(&mut cluster, leader);
+    (cluster, leader, learner)
+}
+
+/// Adds and starts the learner n4. Returns its position.
+pub(super) fn add_learner(cluster: &mut Cluster, leader: usize) -> usize {
     let learner = MemberChange::Add { name: name(3), key: key(3), votes: false };
     assert!(is_committed(&cluster.change_members(leader, "add", learner, false)));
     let learner = cluster.join(3, leader);
     cluster.run_ms(1_000);
-    (cluster, leader, learner)
+    learner
 }
 
 #[test]
@@ -255,12 +261,12 @@ fn checkpoints_are_signed_by_the_previous_voters() {
     assert_eq!(signed[0].signatures.len(), 2, "of three");
 }
 
-fn rekey(member: usize, to: usize) -> MemberChange {
+pub(super) fn rekey(member: usize, to: usize) -> MemberChange {
     MemberChange::Rekey { name: name(member as u8), key: key(to) }
 }
 
 /// Restarts a node with these keys in its key file.
-fn restart_with_keys(cluster: &mut Cluster, node: usize, keys: &[usize]) {
+pub(super) fn restart_with_keys(cluster: &mut Cluster, node: usize, keys: &[usize]) {
     let signers = keys.iter().map(|key| signer(*key, &cluster.genesis)).collect();
     cluster.restart(node, |config| config.signers = signers);
     cluster.run_ms(2_000);
