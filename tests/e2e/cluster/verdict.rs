@@ -2,7 +2,7 @@
 
 use raftbank_tests::cluster::network::{clear, cut, delay, heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan, name};
-use raftbank_tests::ctl::eventually;
+use raftbank_tests::ctl::{DevUp, eventually};
 use raftbank_tests::gateway::Gateway;
 use raftbank_tests::hung_disk;
 use serde_json::{Value, json};
@@ -17,9 +17,9 @@ fn await_verdict(cluster: &Cluster, node: usize, availability: &str, tolerance: 
     status
 }
 
-/// Three nodes that all work, the leader first.
-async fn healthy(plan: Plan) -> (Cluster, [usize; 3]) {
-    let mut cluster = Cluster::start(plan).await.unwrap();
+/// Three nodes that all work, the leader first, and two relays.
+async fn healthy() -> (Cluster, [usize; 3]) {
+    let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::stable(3) }).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     for node in 0..3 {
         await_verdict(&cluster, node, "available", Some(1));
@@ -32,7 +32,7 @@ async fn voter_that_misses_one_record_is_no_spare_and_a_second_one_stops_payment
     if !hung_disk::is_available() {
         return;
     }
-    let (cluster, [leader, hung, other]) = healthy(Plan::stable(3)).await;
+    let (cluster, [leader, hung, other]) = healthy().await;
     let gateway = Gateway::start_at(&cluster, &[cluster.socket(other)]).await.unwrap();
     let first_disk = hung_disk::hang(cluster.pid(hung).unwrap()).unwrap();
     cluster.ctl(leader).json(&["deposit", "a0", "1"]).unwrap();
@@ -75,7 +75,7 @@ async fn voter_that_has_returned_is_no_spare_until_it_has_caught_up() {
     if !hung_disk::is_available() {
         return;
     }
-    let (cluster, [leader, absent, other]) = healthy(Plan::stable(3)).await;
+    let (cluster, [leader, absent, other]) = healthy().await;
     partition(&cluster, &[&[leader, other], &[absent]]).await.unwrap();
     for _ in 0..20 {
         cluster.ctl(leader).json(&["deposit", "a0", "1"]).unwrap();
@@ -97,7 +97,7 @@ async fn voter_that_has_returned_is_no_spare_until_it_has_caught_up() {
 
 #[tokio::test]
 async fn last_working_relay_leaves_no_tolerance() {
-    let (mut cluster, [_, follower, _]) = healthy(Plan { relays: 2, ..Plan::stable(3) }).await;
+    let (mut cluster, [_, follower, _]) = healthy().await;
     cluster.kill_relay_at(1).unwrap();
     await_verdict(&cluster, follower, "available", Some(0));
     assert!(cluster.ctl(follower).text(&["status"]).unwrap().contains("Only 1 of the 2 relays works."));
@@ -105,10 +105,20 @@ async fn last_working_relay_leaves_no_tolerance() {
     await_verdict(&cluster, follower, "available", Some(1));
 }
 
+#[test]
+fn development_cluster_with_one_relay_has_no_tolerance() {
+    let dir = tempfile::tempdir().unwrap();
+    let dev = DevUp::start(dir.path(), &["--relays", "1", "--no-http"]).unwrap();
+    let ctl = dev.ctl("n1");
+    let expected = "1 of the 3 voters can fail. Losing the only relay would stop payments.";
+    eventually("all voters to work", || ctl.text(&["status"]).unwrap().contains(expected));
+    assert_eq!(ctl.json(&["status"]).unwrap()["fault_tolerance"], 0);
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn link_that_is_cut_in_one_direction_costs_tolerance_and_a_slow_link_does_not() {
-    let (cluster, [leader, one, other]) = healthy(Plan::stable(3)).await;
+    let (cluster, [leader, one, other]) = healthy().await;
     for (from, to) in [(leader, one), (one, leader), (one, other)] {
         cut(&cluster, from, to, true).await.unwrap();
         for node in [leader, other] {

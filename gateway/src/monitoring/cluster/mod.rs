@@ -69,8 +69,8 @@ pub async fn collect(app: &App) -> Registry {
             responses.push((at, view));
         }
     }
-    if let Some(voters) = app.verdict(&responses).await.fault_tolerance {
-        samples.fault_tolerance(voters);
+    if let Some(failures) = app.verdict(&responses).await.fault_tolerance {
+        samples.fault_tolerance(failures);
     }
     for (socket, task) in relays {
         let reply = task.await.ok().flatten();
@@ -123,9 +123,9 @@ impl Samples {
         registry
     }
 
-    fn fault_tolerance(&mut self, voters: usize) {
-        let help = "How many more voters can fail; absent unless the cluster is known to be available";
-        self.set("fault_tolerance", help, &[], voters as f64);
+    fn fault_tolerance(&mut self, failures: usize) {
+        let help = "How many more voters or relays can fail; absent unless the cluster is known to be available";
+        self.set("fault_tolerance", help, &[], failures as f64);
     }
 
     fn node_up(&mut self, socket: &str, is_up: bool) {

@@ -1,4 +1,4 @@
-//! Whether the cluster takes payments, and how many more voters can fail, judged from the nodes that could be asked.
+//! Whether the cluster takes payments, and how many more failures it survives, judged from the nodes that were asked.
 //!
 //! `bankctl status`, `bankctl doctor`, the Cluster page and the metrics all show this verdict. It counts the members
 //! that the leader reports as working. A member's own word can only lower that count, because the member knows of its
@@ -53,8 +53,11 @@ impl Availability {
 pub struct Verdict {
     /// The verdict itself.
     pub availability: Availability,
-    /// How many more voters can fail; `None` unless the cluster is available.
+    /// How many more failures of voters or relays the cluster would survive; `None` unless it is available.
     pub fault_tolerance: Option<usize>,
+    /// How many more voters can fail. It is higher than `fault_tolerance` if a few relays that run apart from the
+    /// voters are the weaker part.
+    pub spare_voters: Option<usize>,
     /// The number of voters, working or not.
     pub voters: usize,
     /// The sentences that follow [`Availability::word`].
@@ -89,6 +92,10 @@ impl Verdict {
     /// A verdict of [`Availability::Unknown`].
     pub fn unknown(explanation: impl Into<String>) -> Self {
         Self { explanation: explanation.into(), ..Self::default() }
+    }
+
+    fn unavailable(voters: usize, explanation: String) -> Self {
+        Self { availability: Availability::Unavailable, voters, explanation, ..Self::default() }
     }
 
     /// Rewords a node's finding about its lost quorum, if the other nodes show what has really happened.
@@ -205,7 +212,7 @@ impl Evidence<'_> {
         let mut impaired = self.describe_impaired(&report, "cut off");
         if report.is_stalled {
             let explanation = format!("{leader} leads, but no quorum has accepted its latest block.{impaired}");
-            return Verdict { availability: Availability::Unavailable, fault_tolerance: None, voters, explanation };
+            return Verdict::unavailable(voters, explanation);
         }
         // Only the leader knows whether it commits.
         if node.report.is_none() && node.status.node != *leader && waits_for_leader(&node.status) {
@@ -235,12 +242,19 @@ impl Evidence<'_> {
             _ if impaired.is_empty() => format!("{tolerance} of the {voters} voters can fail."),
             _ => format!("{} can fail.", counted(tolerance, "more voter")),
         };
-        if tolerance > 0 && node.report.is_none() {
+        let spare_voters = tolerance;
+        // A single voter needs no relay, and an estimate may know of none.
+        if voters > 1 && (1..=spare_voters).contains(&(report.relays_working as usize)) {
+            tolerance = report.relays_working as usize - 1;
+            outlook += &describe_weak_relays(report.relays_working);
+        }
+        if spare_voters > 0 && node.report.is_none() {
             outlook += ESTIMATE_CAVEAT;
         }
         Verdict {
             availability: Availability::Available,
             fault_tolerance: Some(tolerance),
+            spare_voters: Some(spare_voters),
             voters,
             explanation: format!("{leader} leads.{impaired} {outlook}"),
         }
@@ -273,7 +287,7 @@ impl Evidence<'_> {
         } else {
             format!("payments have stopped, because a leader needs {needed} of {}.{impaired}", counted(voters, "voter"))
         };
-        Verdict { availability: Availability::Unavailable, fault_tolerance: None, voters, explanation }
+        Verdict::unavailable(voters, explanation)
     }
 
     /// Counts the voters that a node reaches, and that could take part in an election.
@@ -315,7 +329,8 @@ impl Evidence<'_> {
     }
 }
 
-/// If the relays limit how many machines can fail, returns that number and a sentence about it, after a space.
+/// If relays are down or would fail together with voters, they limit how many voters can fail. It then
+/// returns that number and a sentence about it, after a space.
 fn spare_relays(report: &LeaderReport) -> Option<(usize, String)> {
     let LeaderReport { relays_listed: listed, relays_working: working, .. } = *report;
     let why = match working {
@@ -327,6 +342,16 @@ fn spare_relays(report: &LeaderReport) -> Option<(usize, String)> {
         _ => format!(" There are only {working} relays, each on a voter's machine."),
     };
     Some((working as usize - 1, why))
+}
+
+/// Says that fewer relays than voters can fail, after a space.
+fn describe_weak_relays(relays: u32) -> String {
+    let all = match relays {
+        1 => "the only relay".to_owned(),
+        2 => "both relays".to_owned(),
+        _ => format!("all {relays} relays"),
+    };
+    format!(" Losing {all} would stop payments.")
 }
 
 /// Names the first few links that are missing among these voters, each after a space.

@@ -142,7 +142,18 @@ fn last_of_several_relays_leaves_no_tolerance() {
         "n1 leads. Only 1 of the 2 relays works. One more failure would stop payments."
     );
     let tolerances = [judge(1, 1), judge(1, 2), judge(2, 2), judge(2, 3)].map(|verdict| verdict.fault_tolerance);
-    assert_eq!(tolerances, [1, 0, 1, 1].map(Some));
+    assert_eq!(tolerances, [0, 0, 1, 1].map(Some));
+}
+
+#[test]
+fn only_relay_leaves_no_tolerance_although_a_voter_can_fail() {
+    let follower = informed(Condition::Working, |report| {
+        report.relays_working = 1;
+        report.relays_listed = 1;
+    });
+    let verdict = Verdict::of(&[follower], &[]);
+    assert_eq!(verdict.explanation, "n1 leads. 1 of the 3 voters can fail. Losing the only relay would stop payments.");
+    assert_eq!((verdict.fault_tolerance, verdict.spare_voters), (Some(0), Some(1)));
 }
 
 #[test]

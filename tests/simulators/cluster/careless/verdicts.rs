@@ -28,10 +28,10 @@ impl World {
         self.kernel.line(format_args!("{asked:?} says {verdict:?}"));
         let voters = self.voters();
         // The relays of a run with relay lists may stay behind firewalls.
-        if faults == 0 && self.relay_lists.is_none() && verdict.fault_tolerance != Some((voters.len() - 1) / 2) {
+        if faults == 0 && self.relay_lists.is_none() && verdict.spare_voters != Some((voters.len() - 1) / 2) {
             violated!("{asked:?} raises a false alarm in a healthy cluster: {verdict:?}");
         }
-        let Some(tolerance) = verdict.fault_tolerance else { return Ok(()) };
+        let Some(tolerance) = verdict.spare_voters else { return Ok(()) };
         // Stopping a voter that has failed already would prove nothing.
         let mut candidates: Vec<_> = voters.into_iter().filter(|node| self.truly_works(*node)).collect();
         let mut stopped = Vec::new();

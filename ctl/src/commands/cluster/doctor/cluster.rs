@@ -31,6 +31,8 @@ fn fault_tolerance(verdict: &Verdict) -> Finding {
     let message = format!("{}: {}", verdict.availability.word(), verdict.explanation);
     match verdict.fault_tolerance {
         Some(1..) => Finding::ok(check, message),
+        // The operator has chosen to run a single relay, and may stop a voter.
+        Some(0) if verdict.spare_voters > Some(0) => Finding::note(check, message),
         Some(0) if verdict.voters > 1 => Finding::warning(
             check,
             message,

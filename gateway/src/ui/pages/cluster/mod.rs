@@ -59,7 +59,7 @@ async fn live(
 fn draw(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
     let has_controls = fault_controls::is_available(app, visitor);
     let verdict = &snapshot.verdict;
-    let tone = match verdict.fault_tolerance {
+    let tone = match verdict.spare_voters {
         None => "bad",
         Some(0) if verdict.voters > 1 => "open",
         Some(_) => "good",
