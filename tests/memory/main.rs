@@ -177,7 +177,7 @@ fn frames_between_nodes() {
     // An append with two records, encoded by hand because only consensus can construct one.
     let list = (vec![1_u16, 2], vec![3_u16]);
     let records = vec![(1_u64, 5_u64, None, None), (2, 5, Some(vec![7_u8; 40]), Some(list))];
-    let append = [encode(&(0_u32, 5_u64, 4_u32)), encode(&([0_u64; 4], records))].concat();
+    let append = [encode(&(0_u32, 5_u64, 4_u32)), encode(&([0_u64; 4], 0_u32, records))].concat();
     for bytes in [
         envelope(Body::Forward {
             call,

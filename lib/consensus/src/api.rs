@@ -98,7 +98,8 @@ pub struct Durable {
     pub members: Members,
 }
 
-/// Intervals in ticks of the driver's monotonic clock.
+/// Intervals in ticks of the driver's monotonic clock. The election timeouts are lower bounds: they grow with the
+/// measured round-trip time, and do not run while a vote is being synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timers {
     /// The leader's heartbeat interval. At least 1.
@@ -326,6 +327,8 @@ pub struct Status {
     pub can_propose: bool,
     /// The record that this node has reported to its leader as disputed. It is not accepted unless it commits.
     pub disputes: Option<Index>,
+    /// The slowest recent round trips to the leader. On a leader, those to its slowest active peer.
+    pub round_trip_ticks: u32,
     /// The other members that receive records, in ascending order. Only a leader knows more than their ids.
     pub peers: Vec<PeerStatus>,
 }

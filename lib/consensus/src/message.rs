@@ -39,7 +39,7 @@ impl Message {
     /// The kind, for logs and scripts. An empty append is a `heartbeat` in both engines.
     pub fn kind(&self) -> &'static str {
         match &self.body {
-            Body::PreVote(_) => "pre-vote",
+            Body::PreVote { .. } => "pre-vote",
             Body::PreVoteReply { granted: true, .. } => "pre-vote-granted",
             Body::PreVoteReply { granted: false, .. } => "pre-vote-refused",
             Body::Vote(_) => "vote",
@@ -82,9 +82,9 @@ impl Message {
         let ballot = self.term;
         let position = |end: &LogEnd| format!("index {} of ballot {}", end.last_index, end.last_term);
         match &self.body {
-            Body::PreVote(_) => format!("asks whether ballot {ballot} could win"),
-            Body::PreVoteReply { asked, granted: true } => format!("would promise ballot {asked}"),
-            Body::PreVoteReply { asked, granted: false } => format!("would not promise ballot {asked}"),
+            Body::PreVote { .. } => format!("asks whether ballot {ballot} could win"),
+            Body::PreVoteReply { asked, granted: true, .. } => format!("would promise ballot {asked}"),
+            Body::PreVoteReply { asked, granted: false, .. } => format!("would not promise ballot {asked}"),
             Body::Vote(_) => format!("prepare: ballot {ballot}"),
             Body::TransferVote(_) => format!("prepare: ballot {ballot}, at the leader's request"),
             Body::VoteReply(Some(end)) => format!("promise: ballot {ballot}, has accepted up to {}", position(end)),
@@ -113,9 +113,9 @@ impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let term = self.term;
         match &self.body {
-            Body::PreVote(end) => write!(f, "asks about a vote in term {term}, {end}"),
-            Body::PreVoteReply { asked, granted: true } => write!(f, "would vote for it in term {asked}"),
-            Body::PreVoteReply { asked, granted: false } => write!(f, "would not vote for it in term {asked}"),
+            Body::PreVote { end, .. } => write!(f, "asks about a vote in term {term}, {end}"),
+            Body::PreVoteReply { asked, granted: true, .. } => write!(f, "would vote for it in term {asked}"),
+            Body::PreVoteReply { asked, granted: false, .. } => write!(f, "would not vote for it in term {asked}"),
             Body::Vote(end) => write!(f, "asks for a vote in term {term}, {end}"),
             Body::VoteReply(Some(end)) => write!(f, "votes for it in term {term}, {end}"),
             Body::VoteReply(None) => write!(f, "does not vote for it in term {term}"),
@@ -151,13 +151,14 @@ impl fmt::Display for LogEnd {
     }
 }
 
-/// Kinds of messages. The order is part of the encoding: append new ones at the end.
+/// Kinds of messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Body {
     /// Asks whether the receiver would vote for the sender in `term`. Changes no state (Raft thesis §9.6).
-    PreVote(LogEnd),
-    /// `asked` is the term of the pre-vote. The message's term is the voter's own.
-    PreVoteReply { asked: Term, granted: bool },
+    /// `sent` is the sender's tick, which the reply returns so that the sender can measure the round trip.
+    PreVote { end: LogEnd, sent: u64 },
+    /// `asked` and `sent` are those of the pre-vote. The message's term is the voter's own.
+    PreVoteReply { asked: Term, granted: bool, sent: u64 },
     /// RequestVote (§3.4).
     Vote(LogEnd),
     /// A vote, with the end of the voter's log, which it keeps unchanged for this candidate (a promise, in Paxos).
@@ -198,6 +199,8 @@ pub(crate) struct Append {
     /// The leader's heartbeat round, from 1 in each term. A reply proves that the follower accepted the leader after
     /// this round began (§6.4). 0 in `Fetched`.
     pub round: u64,
+    /// The leader's estimate of the round trip to this follower, which cannot measure it. 0 in `Fetched`.
+    pub round_trip_ticks: u32,
     pub records: Vec<Record>,
 }
 
@@ -250,10 +253,10 @@ mod tests {
     fn golden_bytes_of_elections() {
         let end = LogEnd { last_term: 3, last_index: 0x0102 };
         let end_hex = "03000000000000000201000000000000";
-        assert_eq!(hex(5, Body::PreVote(end)), format!("{TERM_5}00000000{end_hex}"));
+        assert_eq!(hex(5, Body::PreVote { end, sent: 7 }), format!("{TERM_5}00000000{end_hex}0700000000000000"));
         assert_eq!(
-            hex(5, Body::PreVoteReply { asked: 6, granted: true }),
-            format!("{TERM_5}01000000060000000000000001")
+            hex(5, Body::PreVoteReply { asked: 6, granted: true, sent: 7 }),
+            format!("{TERM_5}010000000600000000000000010700000000000000")
         );
         assert_eq!(hex(5, Body::Vote(end)), format!("{TERM_5}02000000{end_hex}"));
         assert_eq!(hex(5, Body::VoteReply(None)), format!("{TERM_5}0300000000"));
@@ -272,6 +275,7 @@ mod tests {
             prev_term: 2,
             commit: 3,
             round: 4,
+            round_trip_ticks: 9,
             records: vec![
                 Record { index: 2, term: 5, entry: None, members: None },
                 Record { index: 3, term: 5, entry: Some(Entry::from(vec![0xaa, 0xbb])), members: Some(members.into()) },
@@ -286,6 +290,7 @@ mod tests {
                 "0200000000000000",
                 "0300000000000000",
                 "0400000000000000",
+                "09000000",
                 "0200000000000000",                 // two records
                 "02000000000000000500000000000000", /* no entry, and no members */
                 "0000",
@@ -318,10 +323,20 @@ mod tests {
         let describe = |body| Message { term: 4, body }.to_string();
         let end = LogEnd { last_term: 3, last_index: 17 };
         assert_eq!(describe(Body::Vote(end)), "asks for a vote in term 4, log ends at index 17 of term 3");
-        assert_eq!(describe(Body::PreVoteReply { asked: 5, granted: false }), "would not vote for it in term 5");
+        assert_eq!(
+            describe(Body::PreVoteReply { asked: 5, granted: false, sent: 0 }),
+            "would not vote for it in term 5"
+        );
         let append = |indices: std::ops::Range<Index>| {
             let records = indices.map(|index| Record { index, term: 4, entry: None, members: None }).collect();
-            describe(Body::Append(Append { prev_index: 17, prev_term: 3, commit: 17, round: 1, records }))
+            describe(Body::Append(Append {
+                prev_index: 17,
+                prev_term: 3,
+                commit: 17,
+                round: 1,
+                round_trip_ticks: 0,
+                records,
+            }))
         };
         assert_eq!(append(18..21), "appends indexes 18..20, commit index 17");
         assert_eq!(append(18..19), "appends index 18, commit index 17");
@@ -340,7 +355,7 @@ mod tests {
         let mut bytes = raftbank_codec::encode(&Message { term: 5, body: Body::Stale });
         bytes[8] = 4; // an append without its fields
         assert!(raftbank_codec::decode::<Message>(&bytes, 1 << 20).is_err());
-        bytes.extend([0; 32]);
+        bytes.extend([0; 36]);
         bytes.extend(u64::MAX.to_le_bytes()); // that many records
         assert!(raftbank_codec::decode::<Message>(&bytes, 1 << 20).is_err());
     }

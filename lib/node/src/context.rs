@@ -55,6 +55,8 @@ pub(crate) struct Context {
     has_stopped: bool,
     is_verbose: bool,
     is_out_of_space: bool,
+    /// The estimate of consensus, as of the last tick.
+    round_trip_ticks: u32,
     actions: Vec<Action>,
     /// Responses to peers. They are sent last, after the commit index that they depend on.
     peer_responses: Vec<Action>,
@@ -91,6 +93,7 @@ impl Context {
             has_stopped: false,
             is_verbose: false,
             is_out_of_space: false,
+            round_trip_ticks: 0,
             actions: Vec::new(),
             peer_responses: Vec::new(),
             is_tracing: false,
@@ -196,7 +199,17 @@ impl Context {
         u64::from(self.config.timers.heartbeat_ticks) * self.config.tick_ms
     }
 
-    /// Returns the longest election timeout.
+    /// Returns how long a peer's response may take before the request counts as lost. The peer may need a round trip
+    /// of its own.
+    pub fn response_ms(&self) -> u64 {
+        self.election_ms() + 2 * u64::from(self.round_trip_ticks) * self.config.tick_ms
+    }
+
+    pub fn set_round_trip_ticks(&mut self, ticks: u32) {
+        self.round_trip_ticks = ticks;
+    }
+
+    /// Returns the longest election timeout that is configured.
     pub fn election_ms(&self) -> u64 {
         u64::from(self.config.timers.election_ticks_max) * self.config.tick_ms
     }

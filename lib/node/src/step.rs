@@ -84,6 +84,7 @@ impl Node {
         if self.cx.has_stopped() {
             return;
         }
+        self.cx.set_round_trip_ticks(self.engine.round_trip_ticks());
         self.build_empty_block();
         self.review_service();
         self.expire_requests();

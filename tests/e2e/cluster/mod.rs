@@ -12,6 +12,7 @@ mod partitions;
 mod pipeline_kills;
 mod recreated;
 mod refound;
+mod slow_failover;
 mod stale_nodes;
 mod transaction_kills;
 mod upgrade;

@@ -35,6 +35,8 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         | Mutant::HeartbeatCommits
         | Mutant::ReplaysUndecided
         | Mutant::OlderTermAccepted
+        | Mutant::FixedTimeout
+        | Mutant::TimeoutIgnoresDisk
         | Mutant::TransferVotesTwice => vec![ConsensusSim, ClusterSim],
         Mutant::AdoptsFirstLog
         | Mutant::AdoptsHalfALog

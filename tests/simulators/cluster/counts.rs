@@ -60,6 +60,7 @@ crate::simulators::kernel::counts! {
     stuck: "clusters stopped by a traitor",
     sync_errors: "failed syncs",
     slow_disks: "slow disks",
+    slow_failovers: "failovers on slow disks or links",
     hung_leaders_replaced: "leaders with a hung disk replaced",
     hung_leaders_kept: "leaders with a hung disk and no successor",
     clock_steps: "clock steps",

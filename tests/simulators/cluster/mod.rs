@@ -7,7 +7,7 @@
 //! for a prefix; processes are killed, paused and terminated; syncs are slow or fail; clocks jump; disks are lost or
 //! rolled back; a balance flips in memory; members join, leave and rotate their keys. In the second phase all faults
 //! heal, and within a bound the cluster must serve every client, bring every machine up to date and resolve every
-//! unknown outcome.
+//! unknown outcome. In some runs the leader then dies while disks or links stay slow (`slow_spell`).
 //!
 //! In four runs of five the nodes evict their history, restart from snapshots and depend on lookups that are slow or
 //! fail (`archive`), and clients also read by id (`queries`). In every third run 1% of the frames are corrupted, and in
@@ -53,6 +53,7 @@ mod requests;
 mod revocations;
 mod run;
 pub mod scenes;
+mod slow_spell;
 mod time_zones;
 mod turn;
 mod upgrade;

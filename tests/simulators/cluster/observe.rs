@@ -77,6 +77,11 @@ impl Observer {
         self.applied.len() as u64
     }
 
+    /// The term of that record.
+    pub fn last_term(&self) -> Term {
+        self.applied.last().map_or(0, |(term, _)| *term)
+    }
+
     /// Checks a record that a node has applied. `members` are those of its state afterwards.
     pub fn applied(
         &mut self,
@@ -170,15 +175,18 @@ impl Observer {
         let (role, _, term) = node.role();
         let members = node.state().members();
         let contacts = self.contacts_by_node.entry(id).or_default();
+        // A leader waits longer for peers whose answers have been slow.
+        let round_trip_ticks = if role == Role::Leader { node.engine_status().round_trip_ticks } else { 0 };
+        let alone_us = ALONE_US + 2 * u64::from(round_trip_ticks) * TICK_MS * 1_000;
         let recent = |(number, _): &(u16, &Member)| {
             let heard_us = contacts.heard_us.get(&NodeId(*number)).copied().unwrap_or(0).max(contacts.begun_us);
-            NodeId(*number) == id || now_us - heard_us <= ALONE_US
+            NodeId(*number) == id || now_us - heard_us <= alone_us
         };
         // Including learners, because one may be being promoted, or a voter removed.
         let heard = members.iter().filter(recent).count();
         let voters = members.voters().count();
         if role == Role::Leader && heard * 2 < voters {
-            violated!("{id:?} leads in term {term} and has had no contact with a quorum for {ALONE_US} µs");
+            violated!("{id:?} leads in term {term} and has had no contact with a quorum for {alone_us} µs");
         }
         if heard == 1 && voters > 1 {
             let since = *contacts.alone_term.get_or_insert(term);

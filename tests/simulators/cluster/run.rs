@@ -67,6 +67,10 @@ impl Simulation for World {
             self.hang_disks()?;
             recover(self)?;
         }
+        if self.kernel.rng.chance(80) {
+            self.slow_down()?;
+            recover(self)?;
+        }
         for _ in 0..self.careless_rounds() {
             self.careless_round()?;
             recover(self)?;

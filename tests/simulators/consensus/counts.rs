@@ -5,6 +5,7 @@ crate::simulators::kernel::counts! {
     elections: "elections",
     step_downs: "step-downs",
     transfers: "leaderships handed over",
+    slow_failovers: "failovers on slow disks or links",
     conflicts_cut: "conflicts cut",
     crashes: "crashes",
     crashes_that_lost_unsynced: "crashes that lost unsynced data",

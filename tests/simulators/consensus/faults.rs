@@ -166,9 +166,13 @@ impl World {
     }
 
     pub(super) fn crash(&mut self, node: NodeId, down_us: u64) {
-        if !self.server(node).is_up() {
-            return;
+        if self.server(node).is_up() {
+            self.power_cut(node);
+            self.later(down_us, Event::Start(node));
         }
+    }
+
+    pub(super) fn power_cut(&mut self, node: NodeId) {
         let unsynced = self.server(node).disk.unsynced() as u64;
         let survive = if self.kernel.rng.chance(300) { self.kernel.rng.range(0, unsynced) } else { 0 };
         let lost = self.server_mut(node).crash(survive as usize);
@@ -179,7 +183,6 @@ impl World {
         for (index, term) in records {
             self.checker.durable(node, index, term);
         }
-        self.later(down_us, Event::Start(node));
     }
 
     fn pause(&mut self, node: NodeId, stopped_us: u64) {

@@ -20,6 +20,9 @@ impl World {
     pub(super) fn operate(&mut self) -> Result<(), Violation> {
         let pause_us = self.kernel.rng.range(20_000, 400_000);
         self.later(pause_us, Event::Operator);
+        if self.is_operator_away {
+            return Ok(());
+        }
         let Some(leader) = self.serving().filter(|leader| self.server(*leader).is_running()) else { return Ok(()) };
         let before = self.server(leader).members().clone();
         let Some(members) = self.next_members(leader, &before) else { return Ok(()) };

@@ -6,7 +6,7 @@ use raftbank_ledger::Engine;
 use super::counts::Counts;
 use super::world::{Event, World};
 use crate::rules::{Violation, violated};
-use crate::simulators::kernel::{Kernel, Rng, Simulation};
+use crate::simulators::kernel::{Kernel, Rng, Simulation, SlowSpell, Slowness};
 
 /// The bound on recovery once all faults have healed. An election takes at most 0.3 s; the rest covers split votes and
 /// messages that were delayed earlier.
@@ -33,7 +33,11 @@ impl Simulation for World {
         self.begin_faults();
         self.run_for(setup.range(1_000_000, 8_000_000))?;
         self.heal_all()?;
-        recover(self)
+        recover(self)?;
+        if self.keeps_up_when_slow() && setup.chance(750) {
+            slow_down(self)?;
+        }
+        Ok(())
     }
 
     fn handle(&mut self, event: Event) -> Result<(), Violation> {
@@ -47,6 +51,19 @@ impl Simulation for World {
     fn kernel(&mut self) -> &mut Kernel<Event> {
         &mut self.kernel
     }
+}
+
+/// Runs a slow spell, unless a voter has lost its disk and was not replaced.
+fn slow_down(world: &mut World) -> Result<(), Violation> {
+    world.is_operator_away = true;
+    // The operator's last change must have reached every member.
+    recover(world)?;
+    if world.voter_ids().into_iter().any(|voter| world.server(voter).lost) {
+        return Ok(());
+    }
+    let slowness = Slowness::draw(&mut world.kernel.rng);
+    world.counts.slow_failovers += u64::from(world.slow_spell(slowness)?.is_some());
+    recover(world)
 }
 
 /// The liveness check: the cluster must serve again, and every node must catch up.

@@ -52,10 +52,11 @@ pub struct World {
     pub(super) clients: Vec<Client>,
     pub(super) faults: Option<Faults>,
     pub(super) counts: Counts,
+    pub(super) is_operator_away: bool,
     /// Candidates of a leadership transfer, with the term in which they campaign.
     transfer_targets: BTreeSet<(NodeId, Term)>,
     protocol: Protocol,
-    chunk_bytes_max: usize,
+    pub(super) chunk_bytes_max: usize,
     cache_bytes_max: usize,
 }
 
@@ -76,6 +77,7 @@ impl World {
             clients: Vec::new(),
             faults: None,
             counts: Counts::default(),
+            is_operator_away: false,
             transfer_targets: BTreeSet::new(),
             protocol: protocol(engine),
             chunk_bytes_max,

@@ -5,6 +5,7 @@ mod counts;
 mod network;
 mod rng;
 mod run;
+mod slow_spell;
 mod trace;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ pub(crate) use self::counts::counts;
 pub use self::network::{Cut, LinkQuality, Links};
 pub use self::rng::Rng;
 pub use self::run::{ENGINES, Failure, Run, Simulation, Summary, run_seed, run_seeds};
+pub use self::slow_spell::{SlowSpell, Slowness};
 pub use self::trace::Trace;
 
 /// The clock, event queue and network of a run.

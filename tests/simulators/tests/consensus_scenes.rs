@@ -5,7 +5,7 @@ use std::ops::Range;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Engine;
 use raftbank_tests::simulators::consensus::World;
-use raftbank_tests::simulators::kernel::{ENGINES, Simulation};
+use raftbank_tests::simulators::kernel::{ENGINES, Simulation, SlowSpell, Slowness};
 
 const SECOND_US: u64 = 1_000_000;
 
@@ -134,6 +134,41 @@ fn an_isolated_leader_commits_nothing_and_follows_after_healing() {
         world.kernel.links.only(|_, _| true);
         world.run_for(8 * SECOND_US).unwrap();
         assert!(world.applied(leader) + 5 >= world.committed(), "seed {seed}: it has caught up");
+    }
+}
+
+/// Returns the median failover time of three voters under this slowness.
+fn median_failover_us(slowness: Slowness) -> u64 {
+    let mut times = Vec::new();
+    for (engine, seed) in each(seeds(120)) {
+        let (mut world, _) = healthy(engine, seed, 3);
+        if !world.keeps_up_when_slow() {
+            continue;
+        }
+        world.add_clients(1, 20_000);
+        let failover_us = world.slow_spell(slowness).unwrap_or_else(|error| panic!("{engine}, seed {seed}: {error}"));
+        times.push(failover_us.unwrap());
+    }
+    times.sort_unstable();
+    times[times.len() / 2]
+}
+
+#[test]
+fn failover_on_slow_disks_takes_about_five_syncs() {
+    // The longest sync is just below the time after which a member no longer counts as working.
+    for sync_us in [200_000, 800_000, 2_900_000] {
+        for is_on_all in [false, true] {
+            let failover_us = median_failover_us(Slowness { sync_us, is_on_all, link_us: 0 });
+            assert!(failover_us < 500_000 + 6 * sync_us, "{failover_us} µs with syncs of {sync_us} µs");
+        }
+    }
+}
+
+#[test]
+fn failover_on_slow_links_takes_about_six_round_trips() {
+    for link_us in [100_000, 200_000, 900_000] {
+        let failover_us = median_failover_us(Slowness { sync_us: 0, is_on_all: false, link_us });
+        assert!(failover_us < 200_000 + 13 * link_us, "{failover_us} µs with links of {link_us} µs");
     }
 }
 

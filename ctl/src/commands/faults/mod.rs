@@ -6,6 +6,7 @@ mod route;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use raftbank_api::member_health::LAG_MS_MAX;
 use raftbank_api::{
     Finding, LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayReply, RelayRequest, injected,
 };
@@ -188,14 +189,16 @@ async fn ask_link(context: &Context, command: LinkCommand) -> Result<LinkReply, 
     }
 }
 
-/// Explains a delay under which the nodes cannot keep a leader. `None` also if no node responds.
+/// Explains a delay that is too long for the nodes' timers. `None` also if no node responds.
 async fn delay_advice(context: &Context, link: &LinkReply) -> Option<String> {
     let node = NodeConnection::connect(context.node.within(QUERY_TIMEOUT).choose().await, QUERY_TIMEOUT).await.ok()?;
     let election_ms = millis(node.patience()) / PATIENCE_ELECTIONS;
+    // The election timeouts adapt to longer round trips, but members then count as behind, and requests time out.
+    let limit_ms = election_ms.max(LAG_MS_MAX);
     let round_trip_ms = 2 * u64::from(link.delay_ms.1);
-    (round_trip_ms > election_ms).then(|| {
+    (round_trip_ms >= limit_ms).then(|| {
         format!(
-            "a round trip can now take {round_trip_ms} ms, but the election timeout is at most {election_ms} ms, so \
+            "a round trip can now take {round_trip_ms} ms, but the nodes' timers allow at most {limit_ms} ms, so \
              payments may stop. For delays of up to 5 s, use bankctl dev up --slow or bankctl dev init --slow; \
              otherwise raise the nodes' timers"
         )

@@ -9,16 +9,21 @@
 //! 3. With the votes of a quorum, it is the leader. A voter has one vote in each term, and syncs it before it answers,
 //!    so two candidates cannot both win, even if voters crash in between.
 //!
-//! If the votes are split, the timeouts run out at different moments, and the first node to try again usually wins.
+//! If the votes are split, the timeouts run out at different moments, and the first node to try again usually wins. On
+//! slow links most pre-votes overlap, so a node that meets a rival in its pre-vote lets the better one go first. A
+//! candidate whose timeout has run out still accepts late votes, until its next pre-vote succeeds. `timeouts.rs` says
+//! how the timeouts adapt.
 //!
 //! A node that has heard from a leader within the minimum election timeout refuses both requests (§4.2.3), so a
 //! partitioned node cannot depose a healthy leader. The exception is the target of a leadership transfer (§3.10,
 //! `transfer.rs`), which sends its own kind of request.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::paxos::Fetching;
 use super::rules::{self, VoteRequest};
+use super::timeouts::RoundTrip;
 use super::{Delivery, NUMBER_MAX, Replica, RoleState};
 use crate::message::{Body, LogEnd};
 use crate::{HardState, NodeId, Term};
@@ -34,6 +39,16 @@ pub(super) struct Election {
     transfer: bool,
     /// Paxos: set while a voter's log is more recent than this node's.
     pub fetching: Option<Fetching>,
+    /// During a pre-vote: the votes of this node's campaign in the current term, if that campaign has timed out.
+    earlier_votes: Option<BTreeMap<NodeId, LogEnd>>,
+}
+
+/// A pause in this node's pre-votes, during which a rival can win. There is at most one in a term, because the rival
+/// may be unable to win.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deferral {
+    term: Term,
+    until: u64,
 }
 
 impl Replica {
@@ -44,17 +59,29 @@ impl Replica {
 
     /// True while a leader is known to be alive: it was heard within the minimum election timeout.
     fn leader_is_alive(&self) -> bool {
-        matches!(self.state, RoleState::Leader(_))
-            || self.leader_heard.is_some_and(|heard| self.now - heard < u64::from(self.timers.election_ticks_min))
+        matches!(self.state, RoleState::Leader(_)) || self.is_within_timeout(self.leader_heard)
+    }
+
+    /// True while the election in which this node takes part may still succeed, so that another would only disrupt it.
+    fn election_is_under_way(&self) -> bool {
+        self.awaits_disk() || self.is_within_timeout(self.vote_sent)
+    }
+
+    /// The wait for the election's result begins only now, because no message could leave before the sync.
+    pub(super) fn vote_synced(&mut self) {
+        self.vote_sent = Some(self.now);
+        self.reset_election_timer();
     }
 
     pub(super) fn election_timeout(&mut self) {
         if !self.may_campaign() {
             self.become_follower(self.hard.term, None);
             self.reset_election_timer();
-        } else if matches!(self.state, RoleState::Candidate(_)) && self.hard_synced != self.hard {
-            // No request has left yet, because this node's own vote is waiting for a slow disk. Another campaign would
-            // only queue behind it.
+        } else if self.awaits_disk() {
+            // Another campaign would only queue behind the pending sync.
+            if self.leader().is_some() {
+                self.become_follower(self.hard.term, None);
+            }
             self.reset_election_timer();
         } else if self.configs.others().is_empty() {
             self.campaign(false);
@@ -66,11 +93,16 @@ impl Replica {
 
     fn new_election(&self, transfer: bool) -> Election {
         let ask_again = self.now + u64::from(self.timers.heartbeat_ticks);
-        Election { granted: BTreeMap::new(), ask_again, transfer, fetching: None }
+        Election { granted: BTreeMap::new(), ask_again, transfer, fetching: None, earlier_votes: None }
     }
 
     fn ask_pre_votes(&mut self) {
-        self.state = RoleState::PreCandidate(self.new_election(false));
+        let earlier_votes = match &mut self.state {
+            RoleState::Candidate(election) => Some(std::mem::take(&mut election.granted)),
+            RoleState::PreCandidate(election) => election.earlier_votes.take(),
+            RoleState::Follower(_) | RoleState::Leader(_) => None,
+        };
+        self.state = RoleState::PreCandidate(Election { earlier_votes, ..self.new_election(false) });
         self.reset_election_timer();
         for peer in self.configs.others() {
             self.request_vote(peer);
@@ -95,7 +127,7 @@ impl Replica {
         let end = self.log.end();
         match &self.state {
             RoleState::PreCandidate(_) => {
-                let message = crate::Message { term: self.hard.term + 1, body: Body::PreVote(end) };
+                let message = crate::Message { term: self.hard.term + 1, body: Body::PreVote { end, sent: self.now } };
                 self.out.eager.push((peer, message));
             }
             RoleState::Candidate(election) => {
@@ -123,13 +155,43 @@ impl Replica {
         }
     }
 
-    pub(super) fn handle_pre_vote(&mut self, from: NodeId, asked: Term, end: LogEnd) {
+    pub(super) fn handle_pre_vote(&mut self, from: NodeId, asked: Term, end: LogEnd, sent: u64) {
         let electable = rules::is_electable(self.protocol, end, self.log.end());
-        let granted = asked > self.hard.term && electable && !self.leader_is_alive();
-        self.eager(from, Body::PreVoteReply { asked, granted });
+        let granted = asked > self.hard.term && electable && !self.leader_is_alive() && !self.election_is_under_way();
+        if granted {
+            self.defer_to_better_rival(from, end);
+        }
+        self.eager(from, Body::PreVoteReply { asked, granted, sent });
+    }
+
+    /// Two nodes that grant each other a pre-vote would both campaign, and split the votes. The one with the more recent
+    /// log goes first, or else the one with the lower id.
+    fn defer_to_better_rival(&mut self, rival: NodeId, end: LogEnd) {
+        let term = self.hard.term;
+        let is_better = (end, Reverse(rival)) > (self.log.end(), Reverse(self.id));
+        let has_deferred = self.deferral.is_some_and(|deferral| deferral.term == term);
+        if matches!(self.state, RoleState::PreCandidate(_)) && is_better && !has_deferred {
+            let until = self.now + u64::from(self.election_timers().election_ticks_max);
+            self.deferral = Some(Deferral { term, until });
+        }
+    }
+
+    fn is_deferring(&self) -> bool {
+        self.deferral.is_some_and(|deferral| deferral.term == self.hard.term && self.now < deferral.until)
+    }
+
+    /// Takes a round-trip sample from the reply to a pre-vote that was sent at this tick.
+    pub(super) fn measure_pre_vote(&mut self, sent: u64) {
+        // A tick in the future is that of an earlier process.
+        if let Some(ticks) = self.now.checked_sub(sent) {
+            self.round_trip.record(RoundTrip::new(ticks, self.timers));
+        }
     }
 
     pub(super) fn handle_pre_vote_reply(&mut self, from: NodeId, term: Term, asked: Term, granted: bool) {
+        if granted && self.is_deferring() {
+            return; // the request is repeated
+        }
         let RoleState::PreCandidate(election) = &mut self.state else { return };
         // A late reply to an earlier pre-vote says nothing about this one.
         if asked != self.hard.term + 1 {
@@ -174,12 +236,21 @@ impl Replica {
     }
 
     pub(super) fn handle_vote_reply(&mut self, from: NodeId, term: Term, granted: Option<LogEnd>) {
-        let RoleState::Candidate(election) = &mut self.state else { return };
         // A voter with a record of this term follows a rival who has won it, so its vote no longer counts.
-        if let Some(end) = granted.filter(|end| term == self.hard.term && end.last_term < term) {
+        let Some(end) = granted.filter(|end| term == self.hard.term && end.last_term < term) else { return };
+        self.resume_campaign(from);
+        if let RoleState::Candidate(election) = &mut self.state {
             election.granted.insert(from, end);
             self.count_votes();
         }
+    }
+
+    /// Returns to a campaign that has timed out, because a slow voter's vote has arrived after all.
+    fn resume_campaign(&mut self, voter: NodeId) {
+        let RoleState::PreCandidate(election) = &mut self.state else { return };
+        let Some(granted) = election.earlier_votes.take_if(|votes| !votes.contains_key(&voter)) else { return };
+        self.state = RoleState::Candidate(Election { granted, ..self.new_election(false) });
+        self.reset_election_timer();
     }
 
     /// Becomes leader with a quorum of votes. This node's own vote and log must be durable, which also means that the

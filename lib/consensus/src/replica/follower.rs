@@ -17,6 +17,7 @@
 //! behaves as if the record had been lost, so a leader with a corrupt state gets no quorum for it.
 
 use super::rules::{self, Merge};
+use super::timeouts::RoundTrip;
 use super::{NUMBER_MAX, Replica, RoleState};
 use crate::message::{Append, AppendReply, Body, Conflict};
 use crate::{Event, Index, NodeId, Record, Term, Write};
@@ -72,6 +73,7 @@ impl Replica {
         }
         // Even an append that does not fit the log shows that the leader is alive.
         self.leader_heard = Some(self.now);
+        self.round_trip = RoundTrip::new(append.round_trip_ticks.into(), self.timers);
         self.reset_election_timer();
 
         let round = append.round;

@@ -68,7 +68,7 @@ impl Replica {
         assert!(self.role() == Role::Candidate, "only a candidate whose own vote is durable can become leader");
         assert!(self.hard_synced == self.hard, "only a candidate whose own vote is durable can become leader");
         let first_index = self.log.last_index() + 1;
-        let peers = self.peers.iter().map(|id| (*id, Progress::new(first_index, self.now))).collect();
+        let peers = self.peers.iter().map(|id| (*id, Progress::new(first_index, self.now, self.round_trip))).collect();
         let mut leader = Leader {
             first_index,
             peers,
@@ -88,15 +88,14 @@ impl Replica {
         if leader.transfer.is_some() || leader.peers.values().any(|peer| peer.sent_commit < self.log.commit()) {
             return self.now;
         }
-        let heard = self.configs.reached(leader, u64::MAX, |peer| peer.heard);
-        leader.heartbeat_due.min(heard.saturating_add(u64::from(self.timers.election_ticks_max)))
+        leader.heartbeat_due.min(self.configs.reached(leader, u64::MAX, |peer| peer.active_until(self.timers)))
     }
 
     pub(super) fn leader_tick(&mut self) {
         let now = self.now;
         let RoleState::Leader(leader) = &mut self.state else { return };
-        let heard = self.configs.reached(leader, now, |peer| peer.heard);
-        if rules::has_lost_quorum(now - heard, self.timers) {
+        let active_until = self.configs.reached(leader, u64::MAX, |peer| peer.active_until(self.timers));
+        if rules::has_lost_quorum(now, active_until) {
             // Check-quorum (§6.2): clients should look for another leader.
             return self.become_follower(self.hard.term, None);
         }
@@ -110,7 +109,7 @@ impl Replica {
             leader.new_round();
             let round = leader.round;
             for peer in leader.peers.values_mut() {
-                peer.heartbeat(round);
+                peer.heartbeat(round, now);
             }
             if let Some(transfer) = &mut leader.transfer {
                 transfer.repeat();
@@ -164,6 +163,7 @@ impl Replica {
         if !is_valid {
             return;
         }
+        peer.measure_round_trip(reply.round, self.now, self.timers);
         peer.handle_reply(reply, leader.round, self.now, &self.log);
         self.advance_commit();
         self.confirm_reads();

@@ -160,7 +160,7 @@ impl Replica {
         let RoleState::Leader(leader) = &mut self.state else { return };
         leader.peers.retain(|id, _| self.peers.contains(id));
         for id in &self.peers {
-            leader.peers.entry(*id).or_insert_with(|| Progress::new(next, now));
+            leader.peers.entry(*id).or_insert_with(|| Progress::new(next, now, self.round_trip));
         }
     }
 

@@ -1,5 +1,5 @@
 //! One member of a cluster, as a state machine. This file has what all roles share: term and vote, the ordering of
-//! writes, timers, and the path from an input to an output. Each role has its own file.
+//! writes, and the path from an input to an output. Each role has its own file.
 //!
 //! Raft and Multi-Paxos differ only in who may win an election; the Paxos part is in `paxos.rs`. § refers to Ongaro's
 //! thesis (2014).
@@ -25,19 +25,21 @@ mod reads;
 mod rules;
 #[cfg(test)]
 mod tests;
+mod timeouts;
 mod transfer;
 
 use std::collections::VecDeque;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng, SeedableRng};
+use rand_chacha::rand_core::SeedableRng;
 
-use self::election::Election;
+use self::election::{Deferral, Election};
 use self::follower::{Disputed, Follower};
 use self::leader::Leader;
 use self::members::Configurations;
 pub use self::promises::Promise;
 use self::rules::VoteRequest;
+use self::timeouts::RoundTrip;
 use crate::log::Log;
 use crate::message::Body;
 use crate::{
@@ -63,7 +65,10 @@ pub struct Replica {
     configs: Configurations,
     /// The other members that receive records, in ascending order.
     peers: Vec<NodeId>,
+    /// As configured. `timeouts.rs` extends them.
     timers: Timers,
+    /// To the leader, or without one to the other voters.
+    round_trip: RoundTrip,
     chunk_bytes_max: usize,
     piggybacks_commit: bool,
     rng: ChaCha8Rng,
@@ -91,6 +96,10 @@ pub struct Replica {
     term_jump_due: u64,
     /// When a leader was last heard.
     leader_heard: Option<u64>,
+    /// When this node's latest vote became durable, and so could be sent.
+    vote_sent: Option<u64>,
+    /// The last time that this node let a rival campaign first.
+    deferral: Option<Deferral>,
     eligible: bool,
     /// A record that this node rejects unless it is committed.
     disputed: Option<Disputed>,
@@ -152,6 +161,7 @@ impl Replica {
             configs,
             peers: Vec::new(),
             timers,
+            round_trip: RoundTrip::default(),
             chunk_bytes_max,
             piggybacks_commit,
             rng: ChaCha8Rng::seed_from_u64(seed),
@@ -168,6 +178,8 @@ impl Replica {
             election_due: 0,
             term_jump_due: 0,
             leader_heard: None,
+            vote_sent: None,
+            deferral: None,
             eligible: true,
             disputed: None,
             out: Output::default(),
@@ -213,7 +225,7 @@ impl Replica {
             RoleState::Leader(leader) => {
                 let peer = leader.peer(*id);
                 let silent_ticks = self.now - peer.heard;
-                let active = silent_ticks < u64::from(self.timers.election_ticks_max);
+                let active = peer.is_active(self.now, self.timers);
                 PeerStatus { id: *id, matched: peer.matched, active, silent_ticks, disputes: peer.disputed }
             }
             _ => {
@@ -230,6 +242,7 @@ impl Replica {
             decided: self.decided,
             can_propose: self.is_serving() && !self.is_transferring(),
             disputes: self.disputes(),
+            round_trip_ticks: self.round_trip_ticks(),
             peers: peers.collect(),
         }
     }
@@ -301,8 +314,11 @@ impl Replica {
             return self.handle_far_term(from, term, limit, &body);
         }
         match body {
-            Body::PreVote(end) => self.handle_pre_vote(from, term, end),
-            Body::PreVoteReply { asked, granted } => self.handle_pre_vote_reply(from, term, asked, granted),
+            Body::PreVote { end, sent } => self.handle_pre_vote(from, term, end, sent),
+            Body::PreVoteReply { asked, granted, sent } => {
+                self.measure_pre_vote(sent);
+                self.handle_pre_vote_reply(from, term, asked, granted);
+            }
             Body::Vote(log_end) => {
                 self.handle_vote_request(term, VoteRequest { candidate: from, log_end, transfer: false })
             }
@@ -332,7 +348,7 @@ impl Replica {
         self.out.events.push(Event::Impossible { from, what });
         match body {
             _ if term > NUMBER_MAX => {}
-            Body::PreVoteReply { asked, granted: false } => self.handle_pre_vote_reply(from, newest, *asked, false),
+            Body::PreVoteReply { asked, granted: false, .. } => self.handle_pre_vote_reply(from, newest, *asked, false),
             Body::Stale if newest > self.hard.term => self.become_follower(newest, None),
             Body::Append(_) if newest > self.hard.term && self.leader().is_none() => self.become_follower(newest, None),
             _ => {}
@@ -358,17 +374,6 @@ impl Replica {
         if !eligible && self.role() != Role::Follower {
             self.become_follower(self.hard.term, None);
         }
-    }
-
-    fn reset_election_timer(&mut self) {
-        let Timers { election_ticks_min, election_ticks_max, .. } = self.timers;
-        let ticks = if self.configs.others().is_empty() {
-            1 // a single voter has no split votes to avoid
-        } else {
-            let spread = u64::from(election_ticks_max - election_ticks_min) + 1;
-            u64::from(election_ticks_min) + self.rng.next_u64() % spread
-        };
-        self.election_due = self.now + ticks;
     }
 
     fn eager(&mut self, to: NodeId, body: Body) {
@@ -423,6 +428,9 @@ impl Replica {
     fn synced(&mut self, group: Group) {
         let syncing = self.syncing.pop_front().expect("a sync was reported, but no group is pending");
         assert_eq!(syncing.group, group, "groups must become durable in order");
+        if syncing.hard != self.hard_synced && syncing.hard.vote.is_some() {
+            self.vote_synced();
+        }
         self.hard_synced = syncing.hard;
         // Truncation lowers a group's last index, possibly below that of an older group.
         self.log.set_synced(syncing.last_index.max(self.log.synced()));

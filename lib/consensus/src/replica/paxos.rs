@@ -46,7 +46,7 @@ impl Replica {
     }
 
     fn fetch_timeout(&self) -> u64 {
-        u64::from(self.timers.election_ticks_min.div_ceil(2))
+        u64::from(self.timers.election_ticks_min.div_ceil(2)) + u64::from(self.round_trip.ticks())
     }
 
     /// Retries the request after a heartbeat interval, or gives up on the voter.
@@ -82,7 +82,8 @@ impl Replica {
 
     fn send_fetched(&mut self, to: NodeId, after: LogEnd, records: Vec<Record>) {
         let LogEnd { last_index: prev_index, last_term: prev_term } = after;
-        self.eager(to, Body::Fetched(Append { prev_index, prev_term, commit: self.log.commit(), round: 0, records }));
+        let commit = self.log.commit();
+        self.eager(to, Body::Fetched(Append { prev_index, prev_term, commit, round: 0, round_trip_ticks: 0, records }));
     }
 
     /// The driver has read records for a candidate.

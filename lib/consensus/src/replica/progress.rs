@@ -8,10 +8,11 @@
 use std::collections::VecDeque;
 
 use super::chunk_size::ChunkSize;
+use super::timeouts::RoundTrip;
 use super::{Replica, RoleState, rules};
 use crate::log::{Log, record_bytes};
 use crate::message::{AppendReply, Body};
-use crate::{Index, Load, NodeId, Record};
+use crate::{Index, Load, NodeId, Record, Timers};
 
 /// The maximum number of non-empty appends in flight to one peer.
 const INFLIGHT_MESSAGES_MAX: usize = 64;
@@ -53,6 +54,9 @@ pub(super) struct Progress {
     pub round: u64,
     /// When it last answered.
     pub heard: u64,
+    pub round_trip: RoundTrip,
+    /// The heartbeat round that is being timed, and when it began.
+    timed: Option<(u64, u64)>,
     /// The record whose result it disputes.
     pub disputed: Option<Index>,
     /// The peer gets an append in this step, even an empty one.
@@ -62,7 +66,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    pub fn new(next: Index, now: u64) -> Self {
+    pub fn new(next: Index, now: u64, round_trip: RoundTrip) -> Self {
         Self {
             matched: 0,
             matched_round: 0,
@@ -79,15 +83,37 @@ impl Progress {
             loading: None,
             round: 0,
             heard: now,
+            round_trip,
+            timed: None,
             disputed: None,
             needs_append: false,
             sent_commit: 0,
         }
     }
 
+    /// The tick at which the peer will have been silent for the longest election timeout.
+    pub fn active_until(&self, timers: Timers) -> u64 {
+        self.heard + u64::from(self.round_trip.stretch(timers).election_ticks_max)
+    }
+
+    pub fn is_active(&self, now: u64, timers: Timers) -> bool {
+        now < self.active_until(timers)
+    }
+
+    /// Takes a sample from the reply to the timed round. If a later round is answered first, the timed one was lost, or
+    /// its reply waits for the peer's disk.
+    pub fn measure_round_trip(&mut self, answered: u64, now: u64, timers: Timers) {
+        if let Some((round, began)) = self.timed.take_if(|(round, _)| answered >= *round)
+            && round == answered
+        {
+            self.round_trip.record(RoundTrip::new(now - began, timers));
+        }
+    }
+
     /// A heartbeat interval has passed.
-    pub fn heartbeat(&mut self, round: u64) {
+    pub fn heartbeat(&mut self, round: u64, now: u64) {
         self.age += 1;
+        self.timed.get_or_insert((round, now));
         // Also covers records that a probe carried, and unsynced ones that the peer lost in a crash.
         if !self.probing && self.next > self.matched + 1 {
             self.heartbeats += 1;
@@ -231,7 +257,8 @@ impl Replica {
         if !peer.probing {
             peer.sent(&records);
         }
-        self.eager(to, Body::Append(rules::append_request(&self.log, prev_index, round, records)));
+        let append = rules::append_request(&self.log, prev_index, round, peer.round_trip.ticks(), records);
+        self.eager(to, Body::Append(append));
     }
 
     /// The driver has read records that the cache had dropped.

@@ -4,8 +4,7 @@
 //! The leader stops accepting proposals, waits until a voter has its whole log durably, and sends it TimeoutNow. That
 //! voter campaigns without a pre-vote, with requests that override the leader lease. The rest is an ordinary election,
 //! so safety is unaffected if TimeoutNow is lost, delayed or duplicated. A voter that does not take over within half an
-//! election timeout (it is ineligible, or runs a version without TimeoutNow) is skipped for the next, unless it is the
-//! requested target.
+//! election timeout, for example because it is ineligible, is skipped for the next, unless it is the requested target.
 
 use super::leader::Leader;
 use super::{Replica, RoleState, rules};
@@ -39,8 +38,13 @@ impl Replica {
         matches!(&self.state, RoleState::Leader(leader) if leader.transfer.is_some())
     }
 
+    /// One round trip brings the successor up to date, and a second one starts its campaign.
+    fn transfer_timeout(&self) -> u64 {
+        rules::stretched_timers(self.timers, self.round_trip_ticks()).election_ticks_max.into()
+    }
+
     pub(super) fn transfer_leadership(&mut self, target: Option<NodeId>) {
-        let until = self.now + u64::from(self.timers.election_ticks_max);
+        let until = self.now + self.transfer_timeout();
         if self.is_transferring() {
             return;
         }
@@ -56,12 +60,12 @@ impl Replica {
     fn successors(&self) -> Vec<NodeId> {
         let RoleState::Leader(leader) = &self.state else { return Vec::new() };
         let target = leader.transfer.as_ref().and_then(|transfer| transfer.target);
-        let window = u64::from(self.timers.election_ticks_max);
         let voters = self.configs.others();
         let mut peers: Vec<_> = leader
             .peers
             .iter()
-            .filter(|(id, peer)| voters.contains(id) && peer.disputed.is_none() && self.now - peer.heard < window)
+            .filter(|(id, peer)| voters.contains(id) && peer.disputed.is_none())
+            .filter(|(_, peer)| peer.is_active(self.now, self.timers))
             .filter(|(id, _)| target.is_none_or(|target| target == **id))
             .map(|(id, peer)| (peer.matched, peer.heard, *id))
             .collect();
@@ -84,7 +88,7 @@ impl Replica {
     /// Times out the transfer, or its current recipient.
     pub(super) fn transfer_tick(&mut self) {
         let now = self.now;
-        let timeout = u64::from(self.timers.election_ticks_max.div_ceil(2));
+        let timeout = self.transfer_timeout().div_ceil(2);
         let RoleState::Leader(leader) = &mut self.state else { return };
         let Some(transfer) = &mut leader.transfer else { return };
         if now >= transfer.until {

@@ -11,8 +11,8 @@ struct DecodedMessage {
 
 #[derive(Deserialize)]
 enum Body {
-    PreVote(LogEnd),
-    PreVoteReply { asked: Term, _granted: bool },
+    PreVote { end: LogEnd, _sent: u64 },
+    PreVoteReply { asked: Term, _granted: bool, _sent: u64 },
     Vote(LogEnd),
     VoteReply(Option<LogEnd>),
     Append(Append),
@@ -36,6 +36,7 @@ struct Append {
     prev_term: Term,
     commit: Index,
     round: u64,
+    _round_trip_ticks: u32,
     records: Vec<Record>,
 }
 
@@ -85,7 +86,7 @@ pub fn message(message: &Message) -> String {
         raftbank_codec::decode(&bytes, bytes.len() as u64).expect("what was encoded can be decoded");
     let mut text = format!("{} t={}", message.kind(), message.term());
     match body {
-        Body::PreVote(end)
+        Body::PreVote { end, .. }
         | Body::Vote(end)
         | Body::VoteReply(Some(end))
         | Body::TimeoutNow(end)

@@ -10,9 +10,9 @@ use crate::checkpoints::state::{Checkpoints, Key, RootAt, SigningRound};
 use crate::context::Context;
 use crate::message::Body;
 
-/// Election timeouts after which a newer head replaces the one being signed. A slower response would be too slow for
+/// Response timeouts after which a newer head replaces the one being signed. A slower response would be too slow for
 /// consensus as well, and a member that has restarted since may no longer remember that root.
-const ROUND_ELECTIONS: u64 = 2;
+const ROUND_TIMEOUTS: u64 = 2;
 
 impl Checkpoints {
     /// On the leader, requests signatures if there is something new to sign, and repeats what may have been lost.
@@ -47,7 +47,7 @@ impl Checkpoints {
         voters: &[(MemberNumber, &Member)],
         cx: &mut Context,
     ) -> SigningRound {
-        let is_fresh = |started_ms| cx.since_ms(started_ms) < ROUND_ELECTIONS * cx.election_ms();
+        let is_fresh = |started_ms| cx.since_ms(started_ms) < ROUND_TIMEOUTS * cx.response_ms();
         let continued = earlier.filter(|round| round.head.size == size || is_fresh(round.started_ms));
         let mut round = continued.unwrap_or_else(|| SigningRound {
             head: self.own_head(size, cx).expect("the caller has chosen a known root"),

@@ -104,8 +104,8 @@ impl Victim<'_> {
         let mut out = RawMessage::default();
         out.u32(0).u64(term);
         match program.byte() % 16 {
-            0 => out.u32(0).log_end(program, status.term, status.last_index),
-            1 => out.u32(1).u64(program.near(status.term + 1)).flag(program.byte() & 3 != 0),
+            0 => out.u32(0).log_end(program, status.term, status.last_index).u64(program.near(0)),
+            1 => out.u32(1).u64(program.near(status.term + 1)).flag(program.byte() & 3 != 0).u64(program.near(0)),
             2 => out.u32(2).log_end(program, status.term, status.last_index),
             3 => out.u32(3).flag(program.byte() & 3 != 0),
             4 => out.u32(6),
@@ -119,7 +119,7 @@ impl Victim<'_> {
                 let own = known.filter(|record| record.index == prev_index).map_or(0, |record| record.term);
                 let prev_term = if program.byte() < 200 { own } else { program.near(own) };
                 out.u32(4).u64(prev_index).u64(prev_term);
-                out.u64(program.near(status.committed)).u64(program.near(0));
+                out.u64(program.near(status.committed)).u64(program.near(0)).u32(program.near(0) as u32);
                 forge_records(&mut out, self, from, wall_ms, (prev_index, prev_term, term), program);
                 &mut out
             }

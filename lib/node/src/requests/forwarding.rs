@@ -15,9 +15,9 @@ use crate::requests::tracked::{Stage, Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
 
-/// Election timeouts after which an unanswered batch is forwarded again; a single request waits for one. A batch can be
-/// a megabyte, and a busy leader may need longer for it.
-const BATCH_RETRY_ELECTIONS: u64 = 5;
+/// A batch waits this many times as long as a single request before it is forwarded again. It can be a megabyte, and a
+/// busy leader may need longer for it.
+const BATCH_RETRY_FACTOR: u64 = 5;
 
 impl RequestTracker {
     /// Returns the requests to route again after the leader or the connectivity has changed.
@@ -175,11 +175,11 @@ impl RequestTracker {
 fn retry_ms(tracked: &TrackedRequest, state: &State, cx: &Context) -> u64 {
     let kind = &tracked.kind;
     if matches!(kind, RequestKind::Batch(_)) {
-        return BATCH_RETRY_ELECTIONS * cx.election_ms();
+        return BATCH_RETRY_FACTOR * cx.response_ms();
     }
     let asks_members = kind.raises_level().is_some() || kind.changes_members();
     if !asks_members {
-        return cx.election_ms();
+        return cx.response_ms();
     }
     // The leader has finished its checks, so its response was lost. That is the rule when the change gives this node a
     // new key, which ends its sessions.
@@ -188,5 +188,5 @@ fn retry_ms(tracked: &TrackedRequest, state: &State, cx: &Context) -> u64 {
     }
     // The leader may first wait for a silent member. A retry would turn its refusal into "unknown".
     let proof_ms = if kind.is_rekey() { key_check_timeout_ms(cx) } else { 0 };
-    cx.election_ms() + signer_timeout_ms(cx) + proof_ms
+    cx.response_ms() + signer_timeout_ms(cx) + proof_ms
 }

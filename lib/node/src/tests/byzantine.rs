@@ -17,7 +17,9 @@ fn append(term: Term, (prev_index, prev_term): (Index, Term), commit: Index, ent
 fn append_record(term: Term, prev_term: Term, commit: Index, record: Record) -> Message {
     let kind = 4_u32;
     let round = 1_u64;
-    let bytes = raftbank_codec::encode(&(term, kind, record.index - 1, prev_term, commit, round, vec![record]));
+    let round_trip_ticks = 0_u32;
+    let append = (record.index - 1, prev_term, commit, round, round_trip_ticks, vec![record]);
+    let bytes = raftbank_codec::encode(&(term, kind, append));
     raftbank_codec::decode(&bytes, FRAME_BYTES_MAX).unwrap()
 }
 

@@ -176,7 +176,8 @@ fn time_of_every_uncommitted_block_is_checked() {
         }
         let kind = 4_u32;
         let round = 1_u64;
-        let append = raftbank_codec::encode(&(term, kind, applied, term, applied, round, records));
+        let round_trip_ticks = 0_u32;
+        let append = raftbank_codec::encode(&(term, kind, applied, term, applied, round, round_trip_ticks, records));
         cluster.inject(leader, follower, Body::Consensus(raftbank_codec::decode(&append, FRAME_BYTES_MAX).unwrap()));
         let stored = cluster.node(follower).engine_status().last_index - applied;
         let is_warned = cluster.warnings[follower].iter().any(|text| text.contains("ahead of every other clock"));

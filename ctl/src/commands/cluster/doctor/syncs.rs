@@ -24,7 +24,7 @@ const CHECK: &str = "disk.sync";
 const SYNCS: usize = 16;
 /// A slower median delays every block.
 const SLOW_SYNC: Duration = Duration::from_millis(50);
-/// Several times the default minimum election timeout.
+/// A failover waits for several syncs, so it then outlasts the default timeout of a request.
 const VERY_SLOW_SYNC: Duration = Duration::from_secs(1);
 
 /// Sync durations in ascending order.

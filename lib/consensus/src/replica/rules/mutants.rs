@@ -63,8 +63,17 @@ pub fn obeys_timeout_now(follower: &Replica, from: NodeId, term: Term, leader_en
     real::obeys_timeout_now(follower, from, term, leader_end) || mutant!(StaleTimeoutNow)
 }
 
-pub fn has_lost_quorum(silent_ticks: u64, timers: Timers) -> bool {
-    real::has_lost_quorum(silent_ticks, timers) && !mutant!(NoCheckQuorum)
+pub fn has_lost_quorum(now: u64, quorum_active_until: u64) -> bool {
+    real::has_lost_quorum(now, quorum_active_until) && !mutant!(NoCheckQuorum)
+}
+
+pub fn stretched_timers(timers: Timers, round_trip_ticks: u32) -> Timers {
+    if mutant!(FixedTimeout) { timers } else { real::stretched_timers(timers, round_trip_ticks) }
+}
+
+pub fn election_awaits_disk(is_vote_durable: bool, is_candidate: bool, is_log_durable: bool) -> bool {
+    real::election_awaits_disk(is_vote_durable, is_candidate, is_log_durable)
+        && (is_candidate || !mutant!(TimeoutIgnoresDisk))
 }
 
 // Appends.
@@ -73,8 +82,8 @@ pub fn may_propose(leader: &Replica, changes_members: bool) -> bool {
     if mutant!(ChangeBeforeNoop) { leader.role() == Role::Leader } else { real::may_propose(leader, changes_members) }
 }
 
-pub fn append_request(log: &Log, prev_index: Index, round: u64, records: Vec<Record>) -> Append {
-    let append = real::append_request(log, prev_index, round, records);
+pub fn append_request(log: &Log, prev_index: Index, round: u64, round_trip_ticks: u32, records: Vec<Record>) -> Append {
+    let append = real::append_request(log, prev_index, round, round_trip_ticks, records);
     if mutant!(FollowersOneBehind) && append.records.is_empty() { Append { commit: 0, ..append } } else { append }
 }
 

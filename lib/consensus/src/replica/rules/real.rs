@@ -88,8 +88,24 @@ pub fn obeys_timeout_now(follower: &Replica, from: NodeId, term: Term, leader_en
 }
 
 /// Check-quorum: a leader steps down when it has not heard from a quorum for an election timeout (§6.2).
-pub fn has_lost_quorum(silent_ticks: u64, timers: Timers) -> bool {
-    silent_ticks >= u64::from(timers.election_ticks_max)
+pub fn has_lost_quorum(now: u64, quorum_active_until: u64) -> bool {
+    now >= quorum_active_until
+}
+
+/// The shortest election timeout covers a round trip and a heartbeat interval. The longest grows twice as much, so that
+/// the timeouts of different nodes stay far enough apart (§9.2).
+pub fn stretched_timers(timers: Timers, round_trip_ticks: u32) -> Timers {
+    let extra = round_trip_ticks.saturating_add(timers.heartbeat_ticks).saturating_sub(timers.election_ticks_min);
+    Timers {
+        heartbeat_ticks: timers.heartbeat_ticks,
+        election_ticks_min: timers.election_ticks_min.saturating_add(extra),
+        election_ticks_max: timers.election_ticks_max.saturating_add(extra.saturating_mul(2)),
+    }
+}
+
+/// A node votes only once its term and vote are durable, and a candidate leads only once its log is durable too.
+pub fn election_awaits_disk(is_vote_durable: bool, is_candidate: bool, is_log_durable: bool) -> bool {
+    !is_vote_durable || is_candidate && !is_log_durable
 }
 
 // Appends.
@@ -102,9 +118,9 @@ pub fn may_propose(leader: &Replica, changes_members: bool) -> bool {
 }
 
 /// Every append carries the leader's commit index, even a heartbeat (§3.5).
-pub fn append_request(log: &Log, prev_index: Index, round: u64, records: Vec<Record>) -> Append {
+pub fn append_request(log: &Log, prev_index: Index, round: u64, round_trip_ticks: u32, records: Vec<Record>) -> Append {
     let prev_term = log.term_at(prev_index).expect("the previous record is in the leader's log");
-    Append { prev_index, prev_term, commit: log.commit(), round, records }
+    Append { prev_index, prev_term, commit: log.commit(), round, round_trip_ticks, records }
 }
 
 /// The term in which a follower processes an append, or `None` if the sender's term is stale (§3.3).

@@ -21,7 +21,7 @@ fn following() -> Net {
 fn append(prev: (Index, Term), records: &[(Index, Term)]) -> Append {
     let records =
         records.iter().map(|(index, term)| Record { index: *index, term: *term, entry: None, members: None }).collect();
-    Append { prev_index: prev.0, prev_term: prev.1, commit: 0, round: 9, records }
+    Append { prev_index: prev.0, prev_term: prev.1, commit: 0, round: 9, round_trip_ticks: 0, records }
 }
 
 impl Net {

@@ -165,7 +165,7 @@ fn invalid_membership_change_is_dropped() {
             members: members.map(Box::new),
         };
         let records = records.into_iter().map(record).collect();
-        let append = Append { prev_index: 0, prev_term: 0, commit: 0, round: 1, records };
+        let append = Append { prev_index: 0, prev_term: 0, commit: 0, round: 1, round_trip_ticks: 0, records };
         net.step(1, Input::Receive { from: id(0), message: Message { term: 5, body: Body::Append(append) } });
         assert!(matches!(net.events[1][..], [Event::Impossible { .. }]), "{why}: {:?}", net.events[1]);
         assert_eq!((net.last(1), net.term(1)), (0, 0), "{why}");
@@ -177,7 +177,7 @@ fn change_after_a_gap_is_not_judged() {
     let mut net = net(3, &list(&[0, 1, 2], &[]));
     let change = Some(Box::new(list(&[0], &[1])));
     let records = vec![Record { index: 8, term: 5, entry: None, members: change }];
-    let append = Append { prev_index: 7, prev_term: 5, commit: 0, round: 1, records };
+    let append = Append { prev_index: 7, prev_term: 5, commit: 0, round: 1, round_trip_ticks: 0, records };
     net.step(1, Input::Receive { from: id(0), message: Message { term: 5, body: Body::Append(append) } });
     assert_eq!((net.last(1), net.term(1)), (0, 5), "it follows, and has to catch up");
     assert!(!net.events[1].iter().any(|event| matches!(event, Event::Impossible { .. })));

@@ -64,7 +64,14 @@ fn only_verified_records_are_acknowledged() {
     net.isolate(1);
     net.elect(0);
     assert_eq!(net.committed(0), 2);
-    let heartbeat = crate::message::Append { prev_index: 1, prev_term: 1, commit: 2, round: 1, records: Vec::new() };
+    let heartbeat = crate::message::Append {
+        prev_index: 1,
+        prev_term: 1,
+        commit: 2,
+        round: 1,
+        round_trip_ticks: 0,
+        records: Vec::new(),
+    };
     let message = Message { term: 3, body: crate::message::Body::Append(heartbeat) };
     net.step(1, Input::Receive { from: id(0), message });
     let (_, _, reply) = net.in_flight.pop_back().unwrap();
@@ -233,7 +240,7 @@ fn malformed_messages_change_nothing() {
     use crate::message::{Append, AppendReply, Body};
     let mut net = Net::new(3);
     net.elect(0);
-    let good = Append { prev_index: 1, prev_term: 1, commit: 1, round: 1, records: vec![] };
+    let good = Append { prev_index: 1, prev_term: 1, commit: 1, round: 1, round_trip_ticks: 0, records: vec![] };
     let record = |index, term| Record { index, term, entry: None, members: None };
     let appends = [
         Append { records: vec![record(3, 1)], ..good.clone() },
@@ -292,7 +299,7 @@ fn no_campaign_starts_beyond_the_last_term() {
     use crate::message::Body;
     let mut net = Net::on(vec![durable(&[], NUMBER_MAX); 3], |_| {});
     net.tick(0, 2 * TIMERS.election_ticks_max);
-    let body = Body::PreVoteReply { asked: NUMBER_MAX + 1, granted: true };
+    let body = Body::PreVoteReply { asked: NUMBER_MAX + 1, granted: true, sent: 0 };
     net.step(0, Input::Receive { from: id(1), message: Message { term: NUMBER_MAX, body } });
     assert_eq!((net.term(0), net.role(0)), (NUMBER_MAX, Role::Candidate));
 }
