@@ -48,7 +48,8 @@ pub struct Args {
     #[arg(long, group = "action")]
     pub key: bool,
 
-    /// Create the data directory from the genesis file or a join file, and exit. Fails if it already contains data.
+    /// Create the data directory from the genesis file or a join file, and exit. Fails if it already contains data,
+    /// or if this machine has used that file before.
     #[arg(long, group = "action")]
     pub init: bool,
 
@@ -79,7 +80,8 @@ pub struct Args {
         value_parser = against)]
     pub against: Option<ExpectedCheckpoint>,
 
-    /// Create the data directory from a complete export of this ledger's chain, and exit.
+    /// Create the data directory from a complete export, as the only member of a cluster with a new identity, and exit.
+    /// `bankctl import` runs this.
     #[arg(long, value_name = "FILE", groups = ["action", "printing"])]
     pub import: Option<PathBuf>,
 
@@ -123,7 +125,8 @@ pub struct Args {
     #[arg(long, group = "action")]
     pub refound: bool,
 
-    /// With `--refound`: proceed although the old cluster still has a leader. Both ledgers can then accept payments.
+    /// With `--refound`: proceed although the old cluster still has a leader, or a relay says that this member was
+    /// removed. Both ledgers can then accept payments.
     #[arg(long, requires = "refound", conflicts_with_all = actions_except("refound"))]
     pub force: bool,
 

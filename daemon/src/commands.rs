@@ -65,6 +65,11 @@ fn run_with_config(args: &Args, config: &Config) -> Result<u8, Failure> {
         let restored = restore::restore(args, config, backup).map_err(in_data_dir(config))?;
         return print_result(restored.report(config, args.output, caller(args)));
     }
+    if let Some(export) = &args.import {
+        migrate::refuse_directory(&config.node.data_dir, &args.config)?;
+        let imported = import::import(config, export).map_err(in_data_dir(config))?;
+        return print_result(imported.report(config, args.output));
+    }
     // This comes before the key and the genesis file, which a node of format 3 lacks or has in the old form.
     check_data_dir(args, config)?;
     let keys = node_key::load(&config.node.key)?;
@@ -98,10 +103,6 @@ fn run_as_member(args: &Args, config: &Config, keys: Vec<SignerKey>) -> Result<u
         let check = if args.force { LeaderCheck::Skip } else { LeaderCheck::Probe(&keys) };
         return print_result(refound::refound(config, &genesis, check, caller(args)).map_err(in_data_dir(config))?);
     }
-    if let Some(export) = &args.import {
-        let imported = import::import(config, &genesis, export).map_err(in_data_dir(config))?;
-        return print_result(imported.report(config, args.output));
-    }
     server::serve(args, config, NodeIdentity { genesis, join, keys })
 }
 
@@ -128,7 +129,7 @@ fn check_data_dir(args: &Args, config: &Config) -> Result<(), Failure> {
         repair::require_data(config)?;
     }
     migrate::refuse_directory(&config.node.data_dir, &args.config)?;
-    let accepts_unfinished = args.check_config || args.rejoin || args.join.is_some() || args.import.is_some();
+    let accepts_unfinished = args.check_config || args.rejoin || args.join.is_some();
     if !accepts_unfinished {
         staging::refuse_unfinished(&config.node.data_dir)?;
     }

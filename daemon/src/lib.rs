@@ -24,5 +24,7 @@ pub mod runtime;
 mod server;
 pub mod verify;
 
+pub use offline::chain_writer::ChainWriter;
+
 /// Name and version, as reported to peers, relays and `status`.
 const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));

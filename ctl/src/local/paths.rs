@@ -138,20 +138,6 @@ impl NodePaths {
         }
     }
 
-    /// The command that creates the data directory of an initial member.
-    pub fn init_command(&self) -> String {
-        self.data_dir_command("init", "--init")
-    }
-
-    fn data_dir_command(&self, unit: &str, options: &str) -> String {
-        let config = self.config.as_deref().unwrap_or(Path::new("FILE")).display();
-        match (&self.instance, &self.unit) {
-            (Some(name), _) => format!("systemctl start raftbankd-{unit}@{name}"),
-            (None, Some(_)) => format!("raftbankd {options}"),
-            (None, None) => format!("raftbankd --config {config} {options}"),
-        }
-    }
-
     /// The steps for a node that an earlier release has stopped at damage that can be repaired, if this is one.
     pub fn repair_advice(&self, data_dir: &Path) -> Option<String> {
         let reason = files::text(&data_dir.join("corrupt")).ok()?;
@@ -170,10 +156,11 @@ impl NodePaths {
 
     /// The steps to re-add a node that has lost its data directory, worded to follow "then".
     pub fn rejoin_advice(&self) -> String {
-        // An instance may have peers on other machines, and then no bundle can set it up.
         let (add, join) = match (&self.unit, &self.instance) {
+            // An instance may have peers on other machines, and then no bundle can set it up.
+            (_, Some(name)) => ("member add", format!("systemctl start raftbankd-join@{name}")),
             (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle --rebuild".to_owned()),
-            _ => ("member add", self.data_dir_command("join", "--init --join FILE")),
+            (None, None) => ("member add", "join with the file that it prints".to_owned()),
         };
         format!(
             "run bankctl {add} on another member, and on this one: {join} (runbook.md, Lost or corrupt disk); if it is \
@@ -189,13 +176,13 @@ impl NodePaths {
     }
 
     /// The steps for a missing or empty data directory, in order. A new or unmounted disk looks like a node that has
-    /// never run, but running `--init` on it would make the node forget its votes.
+    /// never run, so no step names `--init`, which would make a member forget its votes.
     pub fn missing_data_steps(&self, dir: &Path) -> [String; 3] {
         let as_root = if self.unit.is_some() { ", as root" } else { "" };
         [
             format!("if this node has run before, first check that its disk is mounted: findmnt -T {}", dir.display()),
             format!("if its data is lost{as_root}: {}", self.rejoin_advice()),
-            format!("only if the node has never run, initialize it{as_root}: {}", self.init_command()),
+            "if this machine has never been a member, finish its set-up (installation.md)".to_owned(),
         ]
     }
 }

@@ -118,7 +118,7 @@ fn configuration_and_unit_are_inferred_from_the_socket() {
     assert_eq!(node.unit.as_deref(), Some("raftbankd.service"));
     let named = paths("/run/raftbank/blue/raftbankd.sock");
     assert_eq!(named.config.as_deref(), Some(Path::new("/etc/raftbank/raftbankd.toml")));
-    assert_eq!(named.init_command(), "systemctl start raftbankd-init@blue");
+    assert!(named.rejoin_advice().contains("systemctl start raftbankd-join@blue"));
     assert_eq!(named.unit.as_deref(), Some("raftbankd@blue.service"));
     assert_eq!(paths("/run/raftbank/blue/other.sock").unit, None);
     assert_eq!(NodePaths::of_config(Path::new("/etc/raftbank/raftbankd.toml"), root), node);
@@ -173,7 +173,7 @@ async fn old_genesis_file_is_not_blamed_before_or_after_a_migration() {
 }
 
 #[tokio::test]
-async fn lost_disk_advice_puts_rejoining_before_init() {
+async fn lost_disk_advice_is_to_rejoin_and_never_to_initialize() {
     let system = System::new();
     system.config("n2");
     system.genesis("Zm9v");
@@ -184,7 +184,7 @@ async fn lost_disk_advice_puts_rejoining_before_init() {
         assert!(why.next[0].contains("mounted"), "{why:?}");
         assert!(why.next[1].contains("bankctl cluster add"), "{why:?}");
         assert!(why.next[1].contains("cluster install"), "{why:?}");
-        assert!(why.next[2].ends_with(" --init"), "{why:?}");
+        assert!(!why.next.concat().contains("--init"), "{why:?}");
         fs::create_dir_all(system.path("data")).unwrap();
     }
     system.write("data/corrupt", "");

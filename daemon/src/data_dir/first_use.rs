@@ -2,16 +2,20 @@
 //!
 //! Peers reject such a directory only if they have met the first one. Any other peer would count its vote, although it
 //! has lost the records that the member acknowledged.
+//!
+//! The machine's own [record](memberships) decides first. The relays are asked too, because a machine that was
+//! installed anew has lost that record.
 
 use raftbank_api::relay_problem::RelayProblem;
 use raftbank_ledger::{Hash, MemberNumber};
 use raftbank_proofs::{Join, SignerKey, encryption_key};
 use raftbank_service::Failure;
-use raftbank_store::SledStore;
+use raftbank_store::{SledStore, StoreError};
 use raftbank_wire::admission::RosterEntry;
 use raftbank_wire::inquiry::{Inquiry, Verdict};
 use tokio::task::JoinSet;
 
+use super::memberships;
 use crate::config::{Config, node_key, relays};
 use crate::{SOFTWARE, executor};
 
@@ -19,25 +23,35 @@ use crate::{SOFTWARE, executor};
 const NAME_BYTES_MAX: usize = 64;
 const REASON_BYTES_MAX: usize = 200;
 
-/// Fails if a relay reports a running member that has met this one. Relays that cannot be asked are no obstacle,
-/// because a new cluster has none yet.
+/// Fails if this machine has been this member before, or if a relay reports a member that has met it. `genesis` is the
+/// hash of block 0. Relays that cannot be asked are no obstacle, because a new cluster has none yet.
 pub fn check(
     config: &Config,
     join: Option<&Join>,
-    cluster_id: Hash,
+    genesis: Hash,
     number: MemberNumber,
     key: &SignerKey,
 ) -> Result<(), Failure> {
     // An existing store is not replaced, and has an error of its own.
-    if SledStore::meta(&config.node.data_dir).is_ok() {
+    if matches!(SledStore::meta(&config.node.data_dir), Ok(_) | Err(StoreError::Format { .. })) {
         return Ok(());
+    }
+    let node = &config.node.id;
+    if let Some(marker) = memberships::find(config, genesis, join) {
+        let what = if join.is_some() { "used this join file" } else { "been a member of this ledger" };
+        return Err(Failure::Usage(format!(
+            "{node} has already {what}, according to {}. First check that the disk of {} is mounted. {}. To discard the \
+             ledger, see installation.md, Start over",
+            marker.display(),
+            config.node.data_dir.display(),
+            advice(config)
+        )));
     }
     // The relays need not be configured yet. If they are wrong, the first start says so.
     let Ok((addresses, secret)) = relays::resolve(config, join) else { return Ok(()) };
     let Some(public) = encryption_key(&node_key::public(key).0) else { return Ok(()) };
-    let node = &config.node.id;
     let inquiry = Inquiry {
-        cluster_id: cluster_id.0,
+        cluster_id: join.map_or(genesis, |join| join.members.identity(genesis)).0,
         member: RosterEntry { number, name: node.to_string(), key: public, votes: false },
         key: key.decryption_key(),
         secret,

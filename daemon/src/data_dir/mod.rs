@@ -7,6 +7,7 @@ pub mod corruption_flag;
 pub mod fence_flag;
 pub(crate) mod first_use;
 pub mod fork_flag;
+pub(crate) mod memberships;
 pub(crate) mod owner;
 pub mod relay_file;
 pub mod unverified;
@@ -48,7 +49,17 @@ pub fn init(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Resu
     let (number, key) = genesis.founder(&config.node.id)?;
     let key = check_key(keys, key, "the genesis file")?;
     first_use::check(config, None, genesis.cluster_id, number, key)?;
-    create_in_place(config, genesis, number)
+    memberships::check_writable(config)?;
+    create_in_place(config, genesis, number)?;
+    record_membership(config, genesis, None);
+    Ok(())
+}
+
+/// A failure does not undo the new data directory, and the node tries again when it starts.
+fn record_membership(config: &Config, genesis: &GenesisBlock, join: Option<&Join>) {
+    if let Err(warning) = memberships::record(config, genesis.cluster_id, join) {
+        output::note(format_args!("warning: {warning}"));
+    }
 }
 
 /// The join file that `--join` names or `--rejoin` implies.
@@ -95,32 +106,37 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey], copy: Option<&Path
             join.node
         )));
     }
-    first_use::check(config, Some(&join), join.members.identity(join.genesis.hash()), join.number, key)?;
     let genesis = GenesisBlock::of_block(join.genesis.clone())?;
+    first_use::check(config, Some(&join), genesis.cluster_id, join.number, key)?;
+    memberships::check_writable(config)?;
+    create_joined(config, &genesis, &join, copy)?;
+    record_membership(config, &genesis, Some(&join));
+    Ok(genesis)
+}
+
+fn create_joined(config: &Config, genesis: &GenesisBlock, join: &Join, copy: Option<&Path>) -> Result<(), Failure> {
     let dir = &config.node.data_dir;
     // Without a copy, this clears away what an interrupted run with one has left.
     if copy.is_some() || Staged::find(dir).is_some() {
         if let Some(copy) = &copy {
             staging::check_outside(dir, "joining", copy)?;
         }
-        staging::create(dir, "joining", |staged| {
+        return staging::create(dir, "joining", |staged| {
             match copy {
-                Some(copy) => adopt(staged, config, &join, copy)?,
-                None => create(staged, config, &genesis, join.number)?,
+                Some(copy) => adopt(staged, config, join, copy)?,
+                None => create(staged, config, genesis, join.number)?,
             }
             write_new(staged, JOIN_NAME, join.to_string().as_bytes())
-        })?;
-        return Ok(genesis);
+        });
     }
     // An interrupted run may have created the store, but not yet copied the join file.
     let is_this_member =
         |meta: Meta| (meta.cluster_id, &meta.node, meta.number) == (genesis.cluster_id, &join.node, join.number);
     let has_origin = [JOIN_NAME, GENESIS_NAME, RELAYS_NAME].iter().any(|name| exists(&dir.join(name)));
     if has_origin || !SledStore::meta(dir).is_ok_and(is_this_member) {
-        create_in_place(config, &genesis, join.number)?;
+        create_in_place(config, genesis, join.number)?;
     }
-    write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
-    Ok(genesis)
+    write_new(dir, JOIN_NAME, join.to_string().as_bytes())
 }
 
 fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(), Failure> {

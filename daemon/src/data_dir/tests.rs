@@ -23,7 +23,9 @@ fn genesis() -> GenesisBlock {
 }
 
 fn config(dir: &Path, id: &str) -> Config {
-    let text = format!("[node]\nid = \"{id}\"\ndata_dir = \"{}\"\n", dir.join("data").display());
+    let key = dir.join("node.key");
+    std::fs::write(&key, "").expect("written");
+    let text = format!("[node]\nid = \"{id}\"\ndata_dir = {:?}\nkey = {key:?}\n", dir.join("data"));
     Config::parse(Path::new("node.toml"), &text, &[]).expect("valid")
 }
 

@@ -6,7 +6,7 @@
 //! interrupted run therefore leaves nothing that a node would start from. Only [`repair`] works in place.
 
 pub mod adoption;
-mod chain_writer;
+pub(crate) mod chain_writer;
 pub mod check_config;
 pub mod dump;
 pub mod import;
@@ -19,4 +19,5 @@ pub mod restore;
 pub mod staging;
 pub(crate) mod stopped;
 pub mod survivor_report;
+mod takeover;
 pub mod verify;

@@ -83,8 +83,7 @@ pub enum StoreError {
     /// The data directory does not exist, or its creation did not finish.
     #[error(
         "no data directory found at {}; check that its disk is mounted. If this member has run before, rebuild it \
-         (runbook.md, Lost or corrupt disk). Only for a new cluster, create the directory with `raftbankd --init`. A new \
-         member gets a join file from `bankctl member add`, and runs `raftbankd --init --join FILE`",
+         (runbook.md, Lost or corrupt disk). To set up a node that has never run, see installation.md",
         dir.display()
     )]
     Missing {

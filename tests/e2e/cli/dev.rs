@@ -259,6 +259,28 @@ fn dev_up_stops_the_orphans_of_a_killed_predecessor() {
 }
 
 #[test]
+fn dev_up_does_not_recreate_lost_data_directories() {
+    let dir = tempfile::tempdir().unwrap();
+    let bank = dir.path().join("bank");
+    let first = DevUp::start(&bank, &["--no-http"]).unwrap();
+    json(&first.ctl("n1"), &["open", "alice"]);
+    first.stop().unwrap();
+    std::fs::remove_dir_all(bank.join("n3")).unwrap();
+
+    let second = DevUp::start(&bank, &["--no-http"]).unwrap();
+    assert!(!bank.join("n3").exists());
+    eventually("n3 is added again", || dev(&second, &["add", "n3"]) == Some(0));
+    let ctl = second.ctl("n3");
+    assert_eq!(json(&ctl, &["balance", "alice"])["balance"], "0");
+    second.stop().unwrap();
+
+    for node in ["n1", "n2", "n3"] {
+        std::fs::remove_dir_all(bank.join(node)).unwrap();
+    }
+    assert_eq!(ctl.fails(2, &["dev", "up", "--dir", "."]).unwrap(), "not_initialised");
+}
+
+#[test]
 fn address_and_token_can_be_fixed_and_changed() {
     let dir = tempfile::tempdir().unwrap();
     let bank = dir.path().join("bank");

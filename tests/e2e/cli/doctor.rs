@@ -186,7 +186,8 @@ async fn member_with_a_replaced_data_directory_reports_its_rejection() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
     fs::remove_dir_all(cluster.data(2)).unwrap();
-    // The relay would prevent this.
+    // The machine's record and the relay would each prevent this.
+    cluster.forget_memberships().unwrap();
     cluster.kill_relay().unwrap();
     cluster.init(2).unwrap();
     cluster.start_relay().await.unwrap();

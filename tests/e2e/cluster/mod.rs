@@ -2,6 +2,7 @@
 
 mod copies;
 mod cut_off;
+mod first_use;
 mod forks;
 mod hostile_clients;
 mod kills;

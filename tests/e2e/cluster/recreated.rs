@@ -1,4 +1,6 @@
 //! A member that has voted gets no new data directory under its old number, because that would forget its promises.
+//!
+//! These are the guards for a machine that has lost its record of memberships too. `first_use.rs` tests that record.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -73,6 +75,7 @@ async fn voter_is_not_recreated_from_its_old_join_file_and_a_copy() {
     cluster.kill_all().unwrap();
     cluster.start_relay().await.unwrap();
     fs::remove_dir_all(cluster.data(n2)).unwrap();
+    cluster.forget_memberships().unwrap();
 
     let late = copy(&cluster, "late", &n1, &n1);
     let promotion_unindexed = copy(&cluster, "unindexed", &n1, &early);
@@ -94,6 +97,7 @@ async fn removed_voter_is_not_recreated_from_a_copy() {
     cluster.stop_node(0).await.unwrap();
     cluster.kill_relay().unwrap();
     fs::remove_dir_all(cluster.data(n2)).unwrap();
+    cluster.forget_memberships().unwrap();
 
     let late = copy(&cluster, "late", &cluster.data(0), &cluster.data(0));
     let output = join(&cluster, n2, &cluster.file("n2.join"), Some(&late));
@@ -111,6 +115,7 @@ async fn member_that_the_relay_knows_is_not_recreated_while_all_nodes_are_down()
         cluster.kill_node(node).unwrap();
         fs::remove_dir_all(cluster.data(node)).unwrap();
     }
+    cluster.forget_memberships().unwrap();
 
     let founder = cluster.node_command(0).unwrap().arg("--init").output().unwrap();
     assert_refused(&cluster, 0, &founder, "n2 has already met n1");
@@ -142,6 +147,7 @@ async fn recreated_voter_does_not_elect_a_member_that_never_met_it() {
     cluster.kill_all().unwrap();
     cluster.start_relay().await.unwrap();
     fs::remove_dir_all(cluster.data(n4)).unwrap();
+    cluster.forget_memberships().unwrap();
     assert!(join(&cluster, n4, &cluster.file("n4.join"), None).status.success());
     for node in [1, n4] {
         cluster.start_node(node).unwrap();

@@ -7,7 +7,6 @@ use raftbank_api::survivor::SurvivorReport;
 use raftbank_tests::cluster::network::cut;
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::ctl::eventually;
-use raftbank_tests::terminal::Terminal;
 
 fn refound(cluster: &Cluster, node: usize, flags: &[&str]) -> Output {
     cluster.node_command(node).unwrap().arg("--refound").args(flags).output().unwrap()
@@ -152,19 +151,14 @@ async fn refound_believes_a_follower_whose_leader_it_cannot_hear() {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
-async fn refound_of_a_removed_member_asks_a_person_and_warns_a_script() {
+async fn refound_of_a_removed_member_needs_force() {
     let (mut cluster, leader) = cluster_of_three().await;
     let removed = (leader + 1) % 3;
     cluster.kill_node(removed).unwrap();
     cluster.ctl(leader).text(&["member", "remove", &name(removed)]).unwrap();
-    let mut terminal = Terminal::start(cluster.node_command(removed).unwrap().arg("--refound")).unwrap();
-    terminal.expect("[y/N]").unwrap();
-    terminal.press("\n").unwrap();
-    assert_eq!(terminal.finish().unwrap().0, Some(2));
+    assert_refused(&refound(&cluster, removed, &[]), "is no longer a member");
     assert!(!kept_directory(&cluster, removed).exists());
 
-    let output = refound(&cluster, removed, &[]);
+    let output = refound(&cluster, removed, &["--force"]);
     assert!(output.status.success(), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("is no longer a member"), "{output:?}");
 }

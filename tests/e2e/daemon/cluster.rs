@@ -103,7 +103,7 @@ async fn member_rejoins_after_disk_loss_and_votes() {
     std::fs::remove_dir_all(cluster.data(2)).unwrap();
 
     // A node without a data directory must not start as if it were new.
-    assert_exit(&cluster.output(2, &[]), 2, &["--init", "--join"]);
+    assert_exit(&cluster.output(2, &[]), 2, &["no data directory", "Lost or corrupt disk"]);
     assert_exit(&cluster.output(2, &["--key"]), 0, &[&format!("n3 = \"{}\"", members::public(3))]);
     cluster.admit(2, 0).await.unwrap();
     cluster.start(2);

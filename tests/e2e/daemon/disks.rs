@@ -26,8 +26,9 @@ async fn cluster_on(kind: FileSystem, bytes: u64) -> Option<(Fixture, Disk)> {
     Some((cluster, disk))
 }
 
-/// Points the node's data directory at this mount.
+/// Points the node's data directory at this mount, as if it had never had another.
 fn move_data(cluster: &Fixture, mount: &Path) {
+    cluster.forget_memberships().unwrap();
     cluster.reconfigure(0, &format!("{:?}", cluster.data(0)), &format!("{:?}", mount.join("n1")));
 }
 

@@ -193,11 +193,37 @@ async fn creation_that_is_killed_while_it_sets_the_owner_can_be_repeated() {
         return;
     }
     let export = export(&cluster);
+    cluster.forget_memberships().unwrap();
+    // Otherwise the kill would come one step earlier, because this directory gets an owner too.
+    fs::create_dir(cluster.file("memberships")).unwrap();
     for arguments in [&["--import", export.to_str().unwrap()][..], &["--init"]] {
         fs::remove_dir_all(cluster.data(0)).unwrap();
         assert_eq!(kill_at(&cluster, arguments, "/chown", 2).status.code(), None);
         assert_exit(&cluster.output(0, arguments), 0, &[]);
         assert_owned_by(&cluster.data(0), OTHER_USER);
+    }
+}
+
+#[tokio::test]
+async fn init_that_is_killed_at_any_sync_can_be_repeated() {
+    let mut cluster = Fixture::new(1).await;
+    if !hung_disk::is_available() {
+        return;
+    }
+    for nth in 1.. {
+        fs::remove_dir_all(cluster.data(0)).unwrap();
+        cluster.forget_memberships().unwrap();
+        if kill_at(&cluster, &["--init"], "fsync", nth).status.success() {
+            assert!(nth > 3, "{nth}");
+            break;
+        }
+        let repeated = cluster.output(0, &["--init"]);
+        if !repeated.status.success() {
+            assert_exit(&repeated, 2, &["already contains data"]);
+        }
+        cluster.start(0);
+        cluster.pay(0, "first").await;
+        cluster.stop(0).await;
     }
 }
 

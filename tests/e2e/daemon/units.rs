@@ -51,6 +51,7 @@ async fn path_outside_the_sandbox_is_a_configuration_error() {
     let moved =
         |path: &Path, to: &str| cluster.reconfigure(0, &format!("{path:?}"), &format!("{:?}", outside.join(to)));
     let good = moved(&data, "n1");
+    cluster.forget_memberships().unwrap();
     refused(&outside, &["--init"], "node.data_dir");
     fs::write(cluster.config(0), &good).unwrap();
     moved(&cluster.socket(0), "n1.sock");

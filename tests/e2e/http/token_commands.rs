@@ -108,12 +108,16 @@ async fn revocation_without_a_quorum_is_reported_until_it_is_repeated() {
 }
 
 #[tokio::test]
-async fn gateway_follows_revocations_after_a_shorter_chain_is_imported() {
+async fn gateway_follows_revocations_after_its_node_is_reverted() {
     let (mut cluster, gateways) = start(Plan::new(1), true).await;
     let other = Gateway::start_with(&cluster, "cluster_tokens = true\n").await.unwrap();
     let eve = token(&gateways[0], "add eve --role read");
     let ctl = cluster.ctl(0);
-    ctl.save("chain", &["export"]).unwrap();
+    let snapshot = cluster.file("snapshot");
+    cluster.stop_node(0).await.unwrap();
+    assert!(std::process::Command::new("cp").arg("-a").arg(cluster.data(0)).arg(&snapshot).status().unwrap().success());
+    cluster.start_node(0).unwrap();
+    cluster.leader().await.unwrap();
     for _ in 0..5 {
         ctl.text(&["transfer", "a0", "a1", "1"]).unwrap();
     }
@@ -121,7 +125,7 @@ async fn gateway_follows_revocations_after_a_shorter_chain_is_imported() {
 
     cluster.stop_node(0).await.unwrap();
     fs::remove_dir_all(cluster.data(0)).unwrap();
-    ctl.text(&["import", "chain", "--config", &cluster.config(0).display().to_string()]).unwrap();
+    fs::rename(snapshot, cluster.data(0)).unwrap();
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     token(&gateways[0], "revoke eve");

@@ -186,19 +186,39 @@ fn start_and_ask(cluster: &mut Restored, request: &NodeRequest) -> Result<NodeRe
 
 #[test]
 #[ignore = "slow"]
-fn a_join_file_and_an_export_make_data_directories() -> Result<()> {
+fn a_join_file_makes_a_data_directory() -> Result<()> {
     each_release(|release| {
         let cluster = Restored::unpack(&release.join("raft"))?;
-        let sources = [
-            ("n4", &["--init", "--join", "n4.join"][..], 0),
-            ("n1", &["--import", "export.jsonl"], cluster.recorded_height()?),
-        ];
-        for (node, arguments, height) in sources {
-            let data = format!("{node}.data");
-            fs::remove_dir_all(cluster.file(&data))?;
-            succeed(cluster.daemon("raftbankd", node)?.args(arguments))?;
-            let verified = cluster.ctl(node).json(&["verify", "--data-dir", &data]).context(node)?;
-            assert_eq!(verified["height"], height, "{node}");
+        fs::remove_dir_all(cluster.file("n4.data"))?;
+        if cluster.file("memberships").exists() {
+            fs::remove_dir_all(cluster.file("memberships"))?;
+        }
+        succeed(cluster.daemon("raftbankd", "n4")?.args(["--init", "--join", "n4.join"]))?;
+        assert_eq!(cluster.ctl("n4").json(&["verify", "--data-dir", "n4.data"])?["height"], 0);
+        Ok(())
+    })
+}
+
+#[test]
+fn an_export_becomes_a_ledger() -> Result<()> {
+    each_release(|release| {
+        for fixture in sampled_clusters() {
+            let mut cluster = Restored::unpack(&release.join(fixture))?;
+            fs::remove_dir_all(cluster.file("n1.data"))?;
+            fs::remove_file(cluster.file("genesis.toml"))?;
+            let ctl = cluster.ctl("n1");
+            let imported = ctl.json(&["import", "export.jsonl", "--config", "n1.toml"]).context(fixture)?;
+            assert_eq!(imported["height"], cluster.recorded_height()?, "{fixture}");
+            assert_ne!(imported["cluster"], imported["previous_cluster"], "{fixture}");
+
+            cluster.start_relay()?;
+            cluster.start_node("n1")?;
+            let retry = ["transfer", "alice", "bob", "7", "--id", "after-crash-1"];
+            let retried = cluster.wait_for("n1 to lead", |cluster| cluster.ctl("n1").json(&retry).ok())?;
+            assert_eq!(retried["duplicate"], true, "{fixture}");
+            assert_eq!(ctl.json(&["transfer", "alice", "bob", "1"])?["duplicate"], false, "{fixture}");
+            let export = fs::read_to_string(cluster.file("export.jsonl"))?;
+            ensure!(ctl.text(&["export"])?.starts_with(&export), "{fixture}: the chain differs from the released one");
         }
         Ok(())
     })

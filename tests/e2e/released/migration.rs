@@ -149,7 +149,7 @@ fn member_that_has_run_is_not_migrated_again() {
     let output = command.args(["--config", "n1.toml", "--migrate", "format3/n2"]).current_dir(&dir).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{output:?}");
-    assert!(said.contains("has already met n1"), "{output:?}");
+    assert!(said.contains("n1 has already been a member"), "{output:?}");
     assert!(!dir.join("n1").exists());
 }
 

@@ -1,9 +1,10 @@
 //! History queries agree with a model, a lagging node does not alarm a witness, and a ledger can be imported from its
 //! export unless that was altered.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
+use raftbank_ledger::Hash;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::Ctl;
 use rand::{RngExt, SeedableRng};
@@ -156,16 +157,16 @@ async fn ledger_is_imported_from_its_export() -> Result<()> {
     ensure!(imported["head"] == verified["head"] && imported["log_root"] == verified["log_root"], "{imported}");
 
     let new = cluster.data(0).display().to_string();
-    let old = cluster.file("lost").display().to_string();
     let offline = ctl.json(&["verify", "--data-dir", &new])?;
-    ensure!(offline["ok"] == true && offline["head"] == verified["head"], "{offline}");
-    let diff = ctl.json(&["diff", &new, &old])?;
-    ensure!(diff["same"] == true, "{diff}");
+    ensure!(offline["ok"] == true && offline["height"] == status.height + 1, "{offline}");
 
     cluster.start_node(0)?;
     cluster.leader().await?;
+    ensure!(ctl.text(&["export"])?.starts_with(&chain));
     let again = cluster.node(0).status().await.context("a status")?;
-    ensure!(again.head == status.head && again.height == status.height);
+    ensure!(again.cluster_id != status.cluster_id);
+    ensure!(imported["cluster"] == Hash(again.cluster_id).to_string(), "{imported}");
+    ensure!(imported["previous_cluster"] == Hash(status.cluster_id).to_string(), "{imported}");
     let repeated = ctl.json(&["transfer", "a0", "a1", "5", "--id", "t5"])?;
     ensure!(repeated["duplicate"] == true && repeated["height"] == 5, "{repeated}");
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "new"])?;
@@ -202,41 +203,38 @@ async fn lagging_node_does_not_alarm_a_witness() -> Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
-async fn import_must_cover_every_member() -> Result<()> {
-    let (mut cluster, ctl) = start(Plan::new(3)).await?;
-    for number in 1..=6 {
-        ctl.text(&["transfer", "a0", "a1", &number.to_string(), "--id", &format!("t{number}")])?;
-    }
+async fn older_export_becomes_a_new_cluster_that_the_other_members_join() -> Result<()> {
+    let (mut cluster, ctl) = start(Plan::stable(3)).await?;
+    ctl.text(&["transfer", "a0", "a1", "1", "--id", "exported"])?;
     ctl.save("chain", &["export"])?;
-    ctl.save("monday", &["checkpoint", "--min-height", "6"])?;
-    let head = cluster.converged().await?.head;
-    let import = |cluster: &mut Cluster, node: usize| -> Result<()> {
-        std::fs::rename(cluster.data(node), cluster.file(&format!("old{node}")))?;
+    ctl.text(&["transfer", "a0", "a1", "2", "--id", "later"])?;
+    let mut identities = BTreeSet::from([cluster.converged().await?.cluster_id]);
+    cluster.kill_all()?;
+
+    // A quorum of imports must not pass for the old cluster, which has acknowledged the later transfer.
+    for node in [0, 1] {
+        std::fs::remove_dir_all(cluster.data(node))?;
         ctl.text(&["import", "chain", "--config", &cluster.config(node).display().to_string()])?;
-        cluster.start_node(node)
-    };
-    // If only one node is imported, the others reject it and continue without it.
-    cluster.stop_node(2).await?;
-    import(&mut cluster, 2)?;
-    cluster.leader_among(&[0, 1]).await?;
-    ctl.text(&["transfer", "a0", "a1", "7", "--id", "t7"])?;
-    let imported_node = cluster.ctl(2);
-    imported_node.impatient().fails(4, &["balance", "a1"])?;
-    // Stop all before starting any, so that none meets another's previous incarnation.
-    for node in 0..3 {
+        cluster.start_node(node)?;
+        cluster.responding(node).await?;
+        let status = cluster.status(node).await.context("a status")?;
+        ensure!(identities.insert(status.cluster_id), "the import has kept an identity");
+        ensure!(status.members.len() == 1);
         cluster.stop_node(node).await?;
     }
-    std::fs::remove_dir_all(cluster.file("old2"))?;
-    for node in 0..3 {
-        import(&mut cluster, node)?;
+
+    std::fs::remove_file(cluster.file("relay").join("members"))?;
+    cluster.start_relay().await?;
+    cluster.start_node(0)?;
+    cluster.responding(0).await?;
+    for node in [1, 2] {
+        std::fs::remove_dir_all(cluster.data(node))?;
+        cluster.admit(node, 0).await?;
+        cluster.start_node(node)?;
+        cluster.wait_until_voter(node).await?;
     }
-    cluster.leader().await?;
-    ensure!(cluster.converged().await?.head == head, "the seventh transfer came after the export");
-    ctl.text(&["transfer", "a0", "a1", "7", "--id", "t7"])?;
-    for node in 0..3 {
-        let ctl = cluster.ctl(node);
-        ensure!(ctl.json(&["verify", "--checkpoint", "monday"])?["ok"] == true);
-    }
+    let ctl = cluster.ctl(2);
+    ensure!(ctl.json(&["transfer", "a0", "a1", "1", "--id", "exported"])?["duplicate"] == true);
+    ensure!(ctl.json(&["transfer", "a0", "a1", "2", "--id", "later"])?["duplicate"] == false);
     Ok(())
 }

@@ -24,6 +24,11 @@ impl Cluster {
         self.init_with(node, &[])
     }
 
+    /// Deletes the record of which genesis files and join files were used, as a new installation of the machines does.
+    pub fn forget_memberships(&self) -> Result<()> {
+        Ok(std::fs::remove_dir_all(self.file("memberships"))?)
+    }
+
     pub(super) fn init_with(&self, node: usize, arguments: &[&OsStr]) -> Result<()> {
         let output = self.node_command(node)?.arg("--init").args(arguments).output()?;
         ensure!(output.status.success(), "raftbankd --init: {}", String::from_utf8_lossy(&output.stderr));

@@ -73,6 +73,17 @@ n3_never_meets_n2() {
     lose_data n2 && install_bundle n3 second/n3.bundle && on n1 systemctl stop raftbankd
 }
 single_member_serves() { new_cluster single n2=10.0.0.12 && install_bundle n2 single/n2.bundle && until_true serves n2; }
+# As after an upgrade from a release that kept no record. The service must write it from within its sandbox.
+service_records_its_membership() {
+  as_root n2 'rm /etc/raftbank/memberships/*; systemctl restart raftbankd' && until_true serves n2 >/dev/null &&
+    [ -n "$(on n2 ls /etc/raftbank/memberships)" ]
+}
+# The reboot makes the relay forget whom it has met.
+init_is_refused_after_a_reboot() {
+  on n2 sync && host crash n2 && up_again n2 && host wait n2 >/dev/null || return 1
+  refused on n2 raftbankd --init 2>"$STAGE/said" && was_said "has already been a member" &&
+    refused on n2 test -e /var/lib/raftbank/n2
+}
 reinstall_package() { quietly on "$1" dpkg --purge raftbank && install_package "$1"; }
 
 cluster_suite() {
@@ -106,8 +117,10 @@ cluster_suite() {
 
   must "a short-lived bundle is written" new_cluster expired n2=10.0.0.12 --expires-in 1s
   must "a cluster of one serves" single_member_serves
+  must "its service records the membership" service_records_its_membership
   must "it loses its disk" lose_data n2
   check "the record stops its bundle" install_is_refused n2 single/n2.bundle bundle_used
+  check "--init does not recreate it after a reboot" init_is_refused_after_a_reboot
   must "the package is purged and installed again" reinstall_package n2
   check "the record still stops its bundle" install_is_refused n2 single/n2.bundle bundle_used
   check "expiry stops a bundle without a record" install_is_refused n2 expired/n2.bundle bundle_expired

@@ -12,7 +12,7 @@ old_cluster_is_installed() {
 configuration() {
   local name
   for name in $NODES; do
-    on "$name" find /etc/raftbank -type f -printf "$name %M %u:%g %T@ %s %p\n" | sort || return 1
+    on "$name" find /etc/raftbank -type f ! -path '*/memberships/*' -printf "$name %M %u:%g %T@ %s %p\n" | sort || return 1
   done
 }
 # keeps_configuration CMD...
@@ -49,7 +49,7 @@ purge_keeps_only_the_ledger() {
   apt_away n3 purge && [ "$(on n3 ls -A /etc/raftbank)" = used-bundles ] && on n3 test -f /var/lib/raftbank/n3/meta
 }
 samples_are_installed() {
-  apt_install n3 /mnt/deb/new.deb && diff -r -x node.key -x used-bundles "$REPO/etc" "$(host root n3)/etc/raftbank" &&
+  apt_install n3 /mnt/deb/new.deb && diff -r -x node.key -x used-bundles -x memberships "$REPO/etc" "$(host root n3)/etc/raftbank" &&
     [ "$(on n3 stat -c '%a %G' /etc/raftbank/genesis.toml)" = "640 raftbank" ]
 }
 

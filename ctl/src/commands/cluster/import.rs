@@ -8,14 +8,13 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
 use crate::local::raftbankd;
-use crate::output::note;
 
 /// `import`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Every block is re-executed during the import. Block 0 must match the genesis file, and the data directory must not exist.
-A single-node cluster can start from the result directly. In a larger cluster, import the same export on every member: \
-peers that were not imported reject an imported node.
+Re-executes every block into a new data directory, never over an existing one. As after `bankctl restore`, the node \
+becomes the only member of a cluster with a new identity. Import on one machine only, and add the others with \
+`bankctl cluster add`. It needs no genesis file and none of the old keys.
 
 Examples:
   bankctl import chain.jsonl --config /etc/raftbank/raftbankd.toml
@@ -31,9 +30,5 @@ pub struct ImportArgs {
 pub fn run(context: &Context, args: ImportArgs) -> Result<(), Failure> {
     let file = if files::is_stdin(&args.file) { Path::new("/dev/stdin") } else { &args.file };
     let arguments = ["--config".as_ref(), args.config.as_os_str(), "--import".as_ref(), file.as_os_str()];
-    raftbankd::run(context.out, &arguments, "not_imported")?;
-    if !context.out.is_json() {
-        note("a single-node cluster can start now; in a larger cluster, import the same export on every member first");
-    }
-    Ok(())
+    raftbankd::run(context.out, &arguments, "not_imported")
 }

@@ -1,81 +1,90 @@
-//! `--import`: creates a node's data directory from a complete export of a chain.
+//! `--import`: creates a node's data directory from a complete export of a chain. As after a restore, the node is the
+//! only member of a cluster with a [new identity](super::takeover).
 
 use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 
-use raftbank_ledger::{Genesis, State};
+use raftbank_ledger::{Genesis, Hash, Tip};
+use raftbank_os::time::utc_seconds;
 use raftbank_proofs::{Export, ExportError, ProofError};
 use raftbank_service::Failure;
 
 use crate::args::Output;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
+use crate::data_dir;
+use crate::failure::invalid;
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::progress::ProgressLine;
 use crate::offline::staging;
+use crate::offline::takeover::{NewCluster, Takeover, next_steps};
 
 /// The result of an import.
 #[derive(Debug)]
 pub struct Imported {
-    /// Height of the last block.
-    pub height: u64,
-    /// The state after it.
-    pub state: State,
+    /// The last block of the export. The block after it gives the cluster its new identity.
+    tip: Tip,
+    /// The root of the log tree at that block.
+    log_root: Hash,
+    /// The identity of the cluster that was exported.
+    previous_cluster: Hash,
+    cluster: NewCluster,
 }
 
 impl Imported {
     /// Renders the result for `--output`.
     pub fn report(&self, config: &Config, output: Output) -> String {
+        let Self { tip, log_root, previous_cluster, cluster } = self;
         let dir = config.node.data_dir.display();
-        let node = &config.node.id;
-        let state = &self.state;
-        let height = self.height;
-        let head = state.tip().hash;
-        match output {
-            Output::Table => {
-                format!("Created the data directory {dir} for node {node} at height {height}, head {head}")
-            }
-            Output::Json => serde_json::json!({
-                "schema": 1, "data_dir": dir.to_string(), "node": node, "height": height, "head": head.to_string(),
-                "log_root": state.log().root().to_string(), "cluster": state.cluster_id().to_string(),
-            })
-            .to_string(),
+        if output == Output::Json {
+            let object = serde_json::json!({
+                "schema": 1, "data_dir": dir.to_string(), "node": config.node.id, "height": tip.height,
+                "head": tip.hash.to_string(), "log_root": log_root.to_string(),
+                "cluster": cluster.identity.to_string(), "previous_cluster": previous_cluster.to_string(),
+            });
+            return object.to_string();
         }
+        let mut lines = vec![
+            format!("imported {dir} up to block {}, made at {}", tip.height, utc_seconds(tip.time_ms)),
+            format!("that block has the hash {}", tip.hash),
+        ];
+        lines.extend(cluster.describe(config));
+        lines.extend(next_steps(config));
+        lines.join("\n")
     }
 }
 
-/// Creates the node's data directory from an export.
-pub fn import(config: &Config, genesis: &GenesisBlock, export: &Path) -> Result<Imported, Failure> {
+/// Creates the node's data directory from an export. Creates the node's key if it has none.
+pub fn import(config: &Config, export: &Path) -> Result<Imported, Failure> {
     staging::check_outside(&config.node.data_dir, "importing", export)?;
     staging::create(&config.node.data_dir, "importing", |staged| {
+        let takeover = Takeover::prepare(config)?;
         let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
-        fill(config, genesis, staged, Export::new(BufReader::new(file)))
+        let writer = replay(config, staged, Export::new(BufReader::new(file)))?;
+        let state = writer.state();
+        let tip = state.tip().clone();
+        let log_root = state.log().root();
+        let previous_cluster = state.members().identity(state.cluster_id());
+        Ok(Imported { tip, log_root, previous_cluster, cluster: takeover.finish(writer)? })
     })
 }
 
-fn fill(
-    config: &Config,
-    genesis: &GenesisBlock,
-    dir: &Path,
-    mut blocks: Export<BufReader<File>>,
-) -> Result<Imported, Failure> {
+/// Executes all blocks into a new data directory.
+fn replay(config: &Config, dir: &Path, mut blocks: Export<BufReader<File>>) -> Result<ChainWriter, Failure> {
     let first = blocks.next().ok_or_else(|| Failure::Usage("the export is empty".to_owned()))?.map_err(unreadable)?;
-    if let Err(violation) = Genesis::from_block(&first)
-        && violation.is_newer()
-    {
-        return Err(Failure::Usage(format!("the export cannot be imported: block 0: {violation}")));
-    }
-    if first != genesis.block {
+    if first.header.height != 0 {
         return Err(Failure::Usage(format!(
-            "the export is from a different ledger: it starts with block {} and hash {}, but the genesis file \
-             yields {}",
-            first.header.height,
-            first.hash(),
-            genesis.cluster_id
+            "the export is incomplete: it starts with block {}, but an import needs every block from 0 on",
+            first.header.height
         )));
     }
-    let mut writer = ChainWriter::create(dir, config, genesis)?;
+    if let Err(violation) = Genesis::from_block(&first) {
+        return Err(invalid(&violation, format!("the export cannot be imported: block 0: {violation}")));
+    }
+    let genesis = GenesisBlock::of_block(first)?;
+    let mut writer = ChainWriter::create(dir, config, &genesis)?;
+    data_dir::keep_genesis(dir, &genesis.block)?;
     let mut progress = ProgressLine::new("imported", None);
     loop {
         // An export of 0.4.0 lacks each block's movement root. The reader then has the block executed, and takes the
@@ -99,14 +108,7 @@ fn fill(
         })?;
         progress.set(block.header.height);
     }
-    let (number, _) = writer.state().members().named(&config.node.id).ok_or_else(|| {
-        Failure::Usage(format!(
-            "node.id = \"{}\" is not a member of the cluster as of the last exported block",
-            config.node.id
-        ))
-    })?;
-    let state = writer.finish(number)?;
-    Ok(Imported { height: state.tip().height, state })
+    Ok(writer)
 }
 
 fn unreadable(error: ExportError) -> Failure {

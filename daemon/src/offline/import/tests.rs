@@ -4,13 +4,14 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raftbank_ledger::{Account, Amount, Block, NodeName, Operation, Request, RequestId, pow};
+use raftbank_ledger::{Account, Amount, Block, NodeName, Operation, Request, RequestId, State, pow};
 use raftbank_proofs::block_json;
 use raftbank_service::config::Settings;
 use raftbank_store::{Expected, SledStore};
 use tempfile::TempDir;
 
 use super::*;
+use crate::config::node_key;
 use crate::verify;
 
 const GENESIS: &str = "name = \"test\"\nsalt = \"salt\"\ndifficulty = 2\ntime_ms = 1000\n\
@@ -27,8 +28,9 @@ pub(crate) struct Fixture {
 pub(crate) fn fixture() -> Fixture {
     let dir = TempDir::new().unwrap();
     let text = format!(
-        "[node]\nid = \"n1\"\ndata_dir = {:?}\ngenesis = \"g\"\nsocket = \"s\"\n[relay]\naddresses = [\"127.0.0.1:1\"]\n",
-        dir.path().join("data")
+        "[node]\nid = \"n1\"\ndata_dir = {:?}\nkey = {:?}\ngenesis = \"g\"\nsocket = \"s\"\n[relay]\naddresses = [\"127.0.0.1:1\"]\n",
+        dir.path().join("data"),
+        dir.path().join("node.key")
     );
     let config = Config::parse(Path::new("n1.toml"), &text, &[]).unwrap();
     let genesis = GenesisBlock::parse(Path::new("genesis.toml"), GENESIS).unwrap();
@@ -57,7 +59,7 @@ pub(crate) fn chain(genesis: &GenesisBlock, blocks: u64) -> (Vec<Block>, State) 
     (chain, state)
 }
 
-pub(crate) fn write_export(fixture: &Fixture, blocks: &[Block]) -> PathBuf {
+fn write_export(fixture: &Fixture, blocks: &[Block]) -> PathBuf {
     let path = fixture.dir.path().join("chain.jsonl");
     let lines: String = blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
     fs::write(&path, lines).unwrap();
@@ -65,24 +67,28 @@ pub(crate) fn write_export(fixture: &Fixture, blocks: &[Block]) -> PathBuf {
 }
 
 #[test]
-fn imported_node_has_the_same_ledger() {
+fn imported_node_has_the_same_ledger_under_a_new_identity() {
     let fixture = fixture();
     let (blocks, state) = chain(&fixture.genesis, 40);
     let export = write_export(&fixture, &blocks);
-    let imported = import(&fixture.config, &fixture.genesis, &export).unwrap();
-    assert_eq!((imported.height, imported.state.tip()), (40, state.tip()));
+    let imported = import(&fixture.config, &export).unwrap();
+    assert_eq!((&imported.tip, imported.log_root), (state.tip(), state.log().root()));
+    assert_eq!(imported.previous_cluster, fixture.genesis.cluster_id);
+    assert_ne!(imported.cluster.identity, imported.previous_cluster);
     let copy = SledStore::open_copy(&fixture.config.node.data_dir).unwrap();
     let report = verify::chain(&copy.reader, None, &mut |_, _| true).unwrap().unwrap();
-    assert_eq!((report.problem, report.head, report.blocks), (None, state.tip().hash, 41));
-    assert_eq!(report.log_root, state.log().root());
-    let hard = copy.opened.durable.hard;
-    assert_eq!((copy.opened.applied, hard.term, hard.vote), (40, blocks[40].header.term, None));
+    assert_eq!((report.problem, report.blocks), (None, 42));
     drop(copy);
     // It opens like any other data directory.
     let node = NodeName::parse("n1").unwrap();
     let expected = Expected { cluster_id: fixture.genesis.cluster_id, node };
     let (_store, _reader, opened) = SledStore::open(&fixture.config.node.data_dir, &expected).unwrap();
-    assert_eq!(opened.state.tip(), state.tip());
+    assert!(opened.state.accounts().eq(state.accounts()));
+    let members = opened.state.members();
+    assert_eq!(members.identity(fixture.genesis.cluster_id), imported.cluster.identity);
+    let key = node_key::public(&node_key::load_newest(&fixture.config.node.key).unwrap());
+    let all: Vec<_> = members.iter().map(|(number, member)| (number, member.key)).collect();
+    assert_eq!(all, [(opened.meta.number, key)]);
 }
 
 #[test]
@@ -95,7 +101,7 @@ fn invalid_export_leaves_nothing() {
     altered[2].header.time_ms += 1;
     for (wrong, code) in [(&gap[..], 6), (&altered[..], 6), (&blocks[1..], 2), (&[][..], 2)] {
         let export = write_export(&fixture, wrong);
-        let failure = import(&fixture.config, &fixture.genesis, &export).unwrap_err();
+        let failure = import(&fixture.config, &export).unwrap_err();
         assert_eq!(failure.exit_code(), code, "{failure}");
         let left: Vec<_> = fs::read_dir(fixture.dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(left.len(), 1, "{left:?}");
@@ -103,12 +109,8 @@ fn invalid_export_leaves_nothing() {
     let export = write_export(&fixture, &blocks);
     let text = fs::read_to_string(&export).unwrap();
     fs::write(&export, &text[..text.len() - 30]).unwrap();
-    assert_eq!(import(&fixture.config, &fixture.genesis, &export).unwrap_err().exit_code(), 6);
+    assert_eq!(import(&fixture.config, &export).unwrap_err().exit_code(), 6);
     fs::write(&export, &text).unwrap();
-    import(&fixture.config, &fixture.genesis, &export).unwrap();
-    assert_eq!(
-        import(&fixture.config, &fixture.genesis, &export).unwrap_err().exit_code(),
-        2,
-        "an existing directory is kept"
-    );
+    import(&fixture.config, &export).unwrap();
+    assert_eq!(import(&fixture.config, &export).unwrap_err().exit_code(), 2, "an existing directory is kept");
 }

@@ -8,7 +8,6 @@
 
 mod swap;
 
-use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::path::Path;
 
 use raftbank_api::RelayConnection;
@@ -34,8 +33,6 @@ use crate::offline::stopped::StoppedMember;
 use crate::offline::{adoption, repair, staging};
 use crate::random;
 
-/// The most that is read of an answer on a terminal.
-const ANSWER_BYTES_MAX: u64 = 4_096;
 /// A relay's words are untrusted, and are truncated to this many bytes.
 const REASON_BYTES_MAX: usize = 200;
 
@@ -74,7 +71,7 @@ pub fn refound(
         refuse_other_version(&heard.refusals)?;
         refuse_second_recovery(&heard.refusals)?;
         if let Some(sighting) = &heard.sighting {
-            object(config, sighting)?;
+            return Err(objection(config, sighting));
         }
     }
     let new = dir.join(swap::NEW);
@@ -192,35 +189,21 @@ fn refuse_second_recovery(refusals: &[RelayConnection]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Refuses because of a leader. If there only may be one, a person is asked and a script is warned.
-fn object(config: &Config, sighting: &Sighting) -> Result<(), Failure> {
+/// The refusal because the old cluster has a leader, or may have one.
+fn objection(config: &Config, sighting: &Sighting) -> Failure {
     let node = &config.node.id;
     let Some(evidence) = sighting.evidence(node.as_str()) else {
-        output::note(format_args!(
-            "warning: a relay says that {node} is no longer a member. The cluster may be running without it, and has \
-             blocks that {node} lacks. Check with bankctl status on another machine"
+        return Failure::Usage(format!(
+            "nothing was changed, because a relay says that {node} is no longer a member. The cluster may be running \
+             without it, and has blocks that {node} lacks. Check with bankctl status on another machine, and recover \
+             from a remaining member or a backup if you can. To accept a fork or the loss of those blocks, add --force"
         ));
-        return confirm("Make a new cluster from this node anyway?");
     };
-    Err(Failure::Usage(format!(
+    Failure::Usage(format!(
         "nothing was changed, because the old cluster still has a leader: {evidence}. A new cluster beside it would \
          fork the ledger. If {node} is broken, rebuild it instead (membership.md, Rebuild a member). To replace the \
          old cluster, first stop all its nodes. To run both ledgers anyway, add --force"
-    )))
-}
-
-/// Fails if a person at a terminal does not answer yes.
-fn confirm(question: &str) -> Result<(), Failure> {
-    if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
-        return Ok(());
-    }
-    let mut answer = String::new();
-    write!(io::stderr(), "{question} [y/N] ").map_err(Failure::io("cannot ask"))?;
-    io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut answer).map_err(Failure::io("cannot read the answer"))?;
-    match answer.trim().to_ascii_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(Failure::Usage("cancelled; nothing was changed".to_owned())),
-    }
+    ))
 }
 
 /// What the new directory needs from the old one, besides the sealed files.

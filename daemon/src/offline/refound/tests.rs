@@ -6,14 +6,24 @@ use std::fs;
 use raftbank_store::{Expected, Store};
 
 use super::*;
-use crate::offline::import::import;
-use crate::offline::import::tests::{chain, fixture, write_export};
+use crate::offline::import::tests::{Fixture, chain, fixture};
+
+/// Creates the data directory of member 1 with these blocks, of which the first is block 0.
+fn create_member(fixture: &Fixture, blocks: &[Block]) -> Result<(), Failure> {
+    staging::create(&fixture.config.node.data_dir, "importing", |staged| {
+        let mut writer = ChainWriter::create(staged, &fixture.config, &fixture.genesis)?;
+        for block in &blocks[1..] {
+            writer.append(block)?;
+        }
+        writer.finish(1).map(drop)
+    })
+}
 
 #[test]
 fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let fixture = fixture();
     let (blocks, before) = chain(&fixture.genesis, 40);
-    import(&fixture.config, &fixture.genesis, &write_export(&fixture, &blocks)).unwrap();
+    create_member(&fixture, &blocks).unwrap();
     let dir = &fixture.config.node.data_dir;
     let summary = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap();
     let expected = Expected { cluster_id: fixture.genesis.cluster_id, node: fixture.config.node.id.clone() };
@@ -43,7 +53,7 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
 #[test]
 fn second_recovery_keeps_the_old_data_of_both() {
     let fixture = fixture();
-    import(&fixture.config, &fixture.genesis, &write_export(&fixture, &chain(&fixture.genesis, 3).0)).unwrap();
+    create_member(&fixture, &chain(&fixture.genesis, 3).0).unwrap();
     for _ in 0..2 {
         let kept = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Recovery).unwrap();
         assert_eq!(Path::new(&kept), fixture.dir.path().join("data.before-refounding"));
@@ -56,11 +66,11 @@ fn second_recovery_keeps_the_old_data_of_both() {
 #[test]
 fn genesis_only_chain_has_nothing_to_recover() {
     let fixture = fixture();
-    import(&fixture.config, &fixture.genesis, &write_export(&fixture, &chain(&fixture.genesis, 0).0)).unwrap();
+    create_member(&fixture, &chain(&fixture.genesis, 0).0).unwrap();
     let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap_err();
     assert_eq!(failure.exit_code(), 2, "{failure}");
     assert!(failure.to_string().contains("nothing to recover"), "{failure}");
-    assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 2, "the export and the data directory");
+    assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 1, "only the data directory");
 }
 
 #[test]
@@ -69,9 +79,9 @@ fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
     let config = &fixture.config;
     let dir = &config.node.data_dir;
     let kept = kept_dir(dir).unwrap();
-    let export = write_export(&fixture, &chain(&fixture.genesis, 3).0);
+    let (blocks, _) = chain(&fixture.genesis, 3);
     for steps in 1.. {
-        import(config, &fixture.genesis, &export).unwrap();
+        create_member(&fixture, &blocks).unwrap();
         let old = SledStore::meta(dir).unwrap();
         let survivor = Survivor::of(read(config, &fixture.genesis, Caller::Operator).unwrap()).unwrap();
         let new = dir.join(swap::NEW);
@@ -91,7 +101,7 @@ fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
         // This much also holds for releases that know nothing of the swap.
         assert!(!SledStore::is_vacant(dir).unwrap(), "step {steps}");
         assert!(SledStore::meta(dir).ok().is_none_or(|meta| meta != old), "step {steps}");
-        let failure = import(config, &fixture.genesis, &export).unwrap_err();
+        let failure = create_member(&fixture, &blocks).unwrap_err();
         assert!(failure.to_string().contains("repeat `raftbankd --refound`"), "{failure}");
 
         let summary = resume(config, Caller::Operator).unwrap();

@@ -1,10 +1,9 @@
 //! The output of a restore and of its dry run.
 
-use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use raftbank_index::donor;
-use raftbank_ledger::{Hash, Tip, Total, Totals};
+use raftbank_ledger::{Tip, Total, Totals};
 use raftbank_os::time::utc_seconds;
 use raftbank_service::Failure;
 use raftbank_store::of_index;
@@ -16,10 +15,10 @@ use super::plan::{Cut, Plan};
 use super::tokens::{self, ValidToken};
 use crate::args::Output;
 use crate::config::Config;
-use crate::data_dir;
 use crate::failure::of_store;
 use crate::format::grouped;
 use crate::offline::refound::Caller;
+use crate::offline::takeover::{NewCluster, next_steps};
 
 /// The most damaged files that are named.
 const DAMAGE_MAX: usize = 20;
@@ -61,8 +60,7 @@ impl CopyUse {
 #[derive(Debug)]
 pub struct Restored {
     pub(super) replayed: Replayed,
-    pub(super) identity: Hash,
-    pub(super) is_key_new: bool,
+    pub(super) cluster: NewCluster,
 }
 
 impl Replayed {
@@ -230,15 +228,15 @@ impl Replayed {
 impl Restored {
     /// The result, for `--output`.
     pub fn report(&self, config: &Config, output: Output, caller: Caller) -> String {
-        let Self { replayed, identity, is_key_new } = self;
+        let Self { replayed, cluster } = self;
         let dir = &config.node.data_dir;
         let node = &config.node.id;
-        let Replayed { plan, tip, level, .. } = replayed;
+        let Replayed { plan, tip, .. } = replayed;
         if output == Output::Json {
             let mut object = replayed.json(Some(dir));
             object["data_dir"] = dir.to_string_lossy().into();
             object["node"] = node.as_str().into();
-            object["cluster"] = identity.to_string().into();
+            object["cluster"] = cluster.identity.to_string().into();
             return object.to_string();
         }
         let mut lines = replayed.details(Some(dir));
@@ -248,10 +246,7 @@ impl Restored {
             tip.height,
             utc_seconds(tip.time_ms)
         ));
-        lines.push(format!("{node} is the only member of cluster {identity}, at feature level {level}"));
-        if *is_key_new {
-            lines.push(format!("created its private key {}", config.node.key.display()));
-        }
+        lines.extend(cluster.describe(config));
         if let Some((keys, _)) = &plan.survey.keys {
             lines.push(format!("earlier receipts verify against {}", keys.display()));
         }
@@ -260,33 +255,6 @@ impl Restored {
         }
         lines.join("\n")
     }
-}
-
-/// Tells an operator what is left to do after a restore.
-fn next_steps(config: &Config) -> Vec<String> {
-    let mut lines = Vec::new();
-    if UnixStream::connect(&config.node.socket).is_ok() {
-        let socket = config.node.socket.display();
-        lines.push(format!("warning: the node at {socket} is still serving another ledger, until it is restarted"));
-    }
-    lines.push(
-        "\nif the old cluster is still in production, keep this node away from its relays and clients.".to_owned(),
-    );
-    lines.push("if this node replaces it:".to_owned());
-    if !data_dir::exists(&config.relay.secret) {
-        let secret = config.relay.secret.display();
-        lines.push(format!("- copy {secret} from a relay; for new relays, `raftbank-relayd --new-secret` prints one"));
-    }
-    lines.extend(
-        [
-            "- never start a node of the old cluster again",
-            "- on each of its relays that you keep, delete the file `members` in the data directory and restart it",
-            "- once this node runs, add members with `bankctl cluster add`",
-            "- check that raftbank-backup.timer is enabled; it begins a new backup beside the old one",
-        ]
-        .map(str::to_owned),
-    );
-    lines
 }
 
 /// Appends a list of what is dropped, unless it is empty.

@@ -10,9 +10,12 @@ use raftbank_ledger::{
     Request, RequestId, Seed, State, Step, Transaction,
 };
 use raftbank_proofs::block_json;
+use raftbank_service::config::Settings;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::Gateway;
 use raftbank_tests::members;
+use raftbankd::ChainWriter;
+use raftbankd::config::Config;
 use raftbankd::config::genesis::GenesisBlock;
 
 use crate::http::Api;
@@ -107,15 +110,21 @@ impl Chain {
         text
     }
 
-    /// Imports the chain into the only node of `plan`, and starts a gateway. The token may read everything.
+    /// Writes the chain into the only node of `plan`, and starts a gateway. The token may read everything.
     pub async fn serve(&self, plan: Plan) -> Result<Api> {
         let environment = plan.environment.clone();
         let mut cluster = Cluster::create(plan)?;
         fs::remove_dir_all(cluster.data(0))?;
         fs::write(cluster.file("genesis.toml"), genesis_file())?;
-        fs::write(cluster.file("chain.jsonl"), self.export())?;
-        let output = cluster.node_command(0)?.args(["--import", "chain.jsonl"]).envs(environment).output()?;
-        ensure!(output.status.success(), "raftbankd --import: {}", String::from_utf8_lossy(&output.stderr));
+        // An import would append a block of its own.
+        let environment: Vec<_> = environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let config = Config::parse(&cluster.config(0), &fs::read_to_string(cluster.config(0))?, &environment)?;
+        let genesis = GenesisBlock::of_block(self.blocks[0].clone())?;
+        let mut writer = ChainWriter::create(&cluster.data(0), &config, &genesis)?;
+        for block in &self.blocks[1..] {
+            writer.append(block)?;
+        }
+        writer.finish(1)?;
         cluster.start_relay().await?;
         cluster.start_node(0)?;
         cluster.leader().await?;

@@ -206,7 +206,7 @@ impl Reader<'_> {
             let (body, _) = rest.rsplit_once("; raftbank end ").with_context(|| format!("{format} is incomplete"))?;
             anyhow::Ok(body.to_owned())
         };
-        ensure!(export("chain")? == self.chain.export(), "the exported chain differs from the imported one");
+        ensure!(export("chain")? == self.chain.export(), "the exported chain differs from the generated one");
 
         let mut found = Vec::new();
         for row in csv::Reader::from_reader(export("csv")?.as_bytes()).deserialize() {

@@ -101,7 +101,7 @@ fn log(dir: &Path) -> Finding {
     }
 }
 
-/// The finding for missing data. It does not start with `--init`, because an unmounted disk looks the same.
+/// The finding for missing data.
 fn absent(view: &HostView, dir: &Path, message: String) -> Finding {
     let check = "data.folder";
     if view.why.as_ref().is_some_and(|why| why.code == OTHER_NODES) {

@@ -71,7 +71,7 @@ fn parse_name(node: &str) -> Result<NodeName, Failure> {
         return Err(Failure::usage("bad_name", message));
     }
     let is_relay = node.strip_prefix(layout::RELAY).is_some_and(|number| ["", "2", "3"].contains(&number));
-    if is_relay || ["genesis", "http-tokens", "dev", "logs"].contains(&node) {
+    if is_relay || ["genesis", "http-tokens", "dev", "logs", "memberships"].contains(&node) {
         let message = format!("{node} is reserved for the cluster's own files; choose another name for the node");
         return Err(Failure::usage("bad_name", message));
     }

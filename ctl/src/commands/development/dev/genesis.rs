@@ -12,9 +12,21 @@ use super::process::run;
 use crate::failure::Failure;
 use crate::local;
 
-/// Creates whichever of the keys, the genesis file and the data directories are missing.
+/// Creates whichever of the keys, the genesis file and the data directories a new cluster still lacks.
 pub async fn init(daemon: &Path, layout: &Layout, options: &GenesisOptions) -> Result<(), Failure> {
-    if !layout.dir.join("genesis.toml").exists() {
+    let has_genesis = layout.dir.join("genesis.toml").exists();
+    // In a cluster that has run, a missing or empty directory is a lost disk, which its node reports.
+    if has_genesis && layout.dir.join("cluster.json").exists() {
+        if layout.nodes.iter().any(|node| layout.data_dir(node).exists()) {
+            return Ok(());
+        }
+        let message = format!("every node of the cluster in {} has lost its data directory", layout.dir.display());
+        return Err(Failure::usage("not_initialised", message)
+            .hint(format!("to start over, delete {}, or use another --dir", layout.dir.display())));
+    }
+    if !has_genesis {
+        // A start that is killed from here on must not look like a cluster that has run.
+        let _ = std::fs::remove_file(layout.dir.join("cluster.json"));
         let mut members = Vec::new();
         for node in &layout.nodes {
             members.push(run(daemon, layout, node, &["--new-key"]).await?);
@@ -27,13 +39,11 @@ pub async fn init(daemon: &Path, layout: &Layout, options: &GenesisOptions) -> R
     Ok(())
 }
 
-/// Whether the data directory is missing, or the cluster's first start was killed while creating it. In a cluster that
-/// has run, an empty directory is a lost disk, which the node must report.
+/// Whether the data directory is missing, or the cluster's first start was killed while creating it.
 fn needs_init(layout: &Layout, node: &str) -> bool {
     let dir = layout.data_dir(node);
     // The store writes `meta` last, and then removes `creating`.
-    let is_unfinished = !dir.join("meta").exists() || dir.join("creating").exists();
-    !dir.exists() || (is_unfinished && !layout.dir.join("cluster.json").exists())
+    !dir.join("meta").exists() || dir.join("creating").exists()
 }
 
 impl Layout {

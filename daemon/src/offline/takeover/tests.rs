@@ -1,4 +1,4 @@
-//! A restored node becomes the only member from every state of the membership. `tests/e2e/backup/` runs the programs.
+//! A node becomes the only member from every state of the membership. `tests/e2e/backup/` runs the programs.
 #![allow(clippy::unwrap_used)]
 
 use raftbank_ledger::MemberRole;
