@@ -303,6 +303,14 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankClusterSplit"}', value: 1 }] }
+  # The old cluster runs again after a recovery.
+  - name: RaftbankClusterSplit
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="cluster.split",level="problem"}', values: "_ 1x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankClusterSplit"}', value: 1 }] }
   # A gateway was not restarted after --refound.
   - name: RaftbankClusterSplit
     interval: 1m

@@ -61,7 +61,7 @@ groups:
       - alert: RaftbankClusterSplit
         # A node, a gateway or Prometheus itself sees two cluster identities.
         expr: |
-          count by (job) (raftbank_node_finding{check="relay.cluster"} or raftbank_node_other_cluster == 1)
+          count by (job) (raftbank_node_finding{check=~"relay.cluster|cluster.split"} or raftbank_node_other_cluster == 1)
           or count by (job) (count by (job, bank) (raftbank_node_info)) > 1
         for: 1m
         labels: { severity: critical }
@@ -441,7 +441,7 @@ groups:
         expr: |
           raftbank_node_finding{
             level="problem",
-            check!~"cluster.(majority|leader|disputed|denied|forked)|relay.(link|cluster|members|secret)|clock.(offset|block_time)|disk.sync"
+            check!~"cluster.(majority|leader|disputed|denied|forked|split)|relay.(link|cluster|members|secret)|clock.(offset|block_time)|disk.sync"
           }
         for: 2m
         labels: { severity: warning }

@@ -131,6 +131,18 @@ impl Admission {
             .is_some_and(|cluster| self.has_quorum(&cluster.roster, |report| report.faults.version <= self.faults))
     }
 
+    /// The names of the connected voters, if the relay serves this cluster and they are a quorum of it.
+    pub fn connected_quorum(&self, cluster_id: [u8; 32]) -> Vec<String> {
+        let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.cluster_id == cluster_id) else {
+            return Vec::new();
+        };
+        if !self.has_quorum(&cluster.roster, |_| true) {
+            return Vec::new();
+        }
+        let voters = cluster.roster.members.iter().filter(|member| member.votes);
+        voters.filter(|voter| self.reports.contains_key(&voter.number)).map(|voter| voter.name.clone()).collect()
+    }
+
     /// Records the version of the faults that an operator has set here.
     pub fn set_faults_version(&mut self, version: u64) {
         self.faults = version;
@@ -216,6 +228,19 @@ mod tests {
         let other = Hello { cluster_id: [2; 32], ..hello(3, roster(1, &[1, 2, 3]), 0) };
         assert_eq!(admission.check(&other, &key(3)).unwrap_err().code, "other_cluster");
         assert_eq!(admission.check(&hello(4, roster(2, &[1, 2, 3, 4]), 0), &key(4)).unwrap_err().code, "not_a_member");
+    }
+
+    #[test]
+    fn a_roll_call_names_only_a_quorum_of_the_cluster_in_question() {
+        let members = roster(5, &[1, 2, 3]);
+        let mut admission = Admission::new(Some(ClusterInfo { cluster_id: [1; 32], roster: members.clone() }));
+        admission.report_hello(2, &hello(2, members.clone(), 0));
+        assert_eq!(admission.connected_quorum([1; 32]), [""; 0]);
+        admission.report_hello(3, &hello(3, members, 0));
+        assert_eq!(admission.connected_quorum([1; 32]), ["n2", "n3"]);
+        assert_eq!(admission.connected_quorum([2; 32]), [""; 0]);
+        admission.forget(2);
+        assert_eq!(admission.connected_quorum([1; 32]), [""; 0]);
     }
 
     #[test]

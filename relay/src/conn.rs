@@ -17,6 +17,7 @@ use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
 use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, ReadTimeouts, next_tagged};
 use raftbank_wire::inquiry::NO_INCARNATION;
+use raftbank_wire::roll_call::NO_MEMBER;
 use raftbank_wire::server::ACCEPT_ADVICE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::OwnedReadHalf;
@@ -120,6 +121,10 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
 /// Serves an authenticated connection until it closes.
 async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applicant) {
     let address = peer.ip().to_canonical();
+    if applicant.hello.number == NO_MEMBER && applicant.hello.incarnation == NO_INCARNATION {
+        let answer = Answer::Quorum(hub.connected_quorum(applicant.hello.cluster_id));
+        return close_with(stream, applicant, answer).await;
+    }
     if let Some(cause) = FenceCause::announced(&applicant.hello.software) {
         let checked = hub.check(&applicant.hello, &applicant.key);
         if checked.is_ok() {

@@ -58,6 +58,11 @@ impl ChainWriter {
         Ok(Self { dir, store, reader, state, records: Vec::new(), applied: Vec::new(), bytes: 0, index, term })
     }
 
+    /// The directory that is being written.
+    pub(super) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// The state after the last block. Old request ids, finished holds and refund totals may have been evicted.
     pub fn state(&self) -> &State {
         &self.state

@@ -12,6 +12,7 @@ pub mod dump;
 pub mod import;
 mod leader_probe;
 pub mod migrate;
+mod old_relays;
 mod progress;
 pub mod refound;
 pub mod repair;

@@ -19,6 +19,7 @@ mod last_backup;
 pub mod lookups;
 pub mod miner;
 pub mod notices;
+mod old_cluster;
 pub mod pace;
 pub mod ports;
 pub mod relay_list;

@@ -20,6 +20,7 @@ use raftbank_wire::paths::Paths;
 use raftbank_wire::server::Responder;
 use tokio::sync::Semaphore;
 
+use super::old_cluster::OldClusterWatch;
 use super::relays::{connections, roster, shortened};
 use crate::data_dir::{RELAYS_NAME, relay_file};
 
@@ -39,6 +40,7 @@ pub struct Relays {
     /// The last connections that the node was given.
     shown: Vec<RelayConnection>,
     probes: Arc<Semaphore>,
+    old_cluster: OldClusterWatch,
 }
 
 impl Relays {
@@ -54,6 +56,7 @@ impl Relays {
             writing: None,
             shown: Vec::new(),
             probes: Arc::new(Semaphore::new(PROBES_MAX)),
+            old_cluster: OldClusterWatch::default(),
         }
     }
 
@@ -87,6 +90,7 @@ impl Relays {
                 RelayAction::Log(text) => tracing::info!("{text}"),
             }
         }
+        self.old_cluster.extend(self.policy.old_relays(), &self.template.secret);
         let shown_before = std::mem::replace(&mut self.shown, connections(paths));
         if self.shown != shown_before {
             // A link retries forever, so each reason is logged once.
@@ -119,9 +123,9 @@ impl Relays {
         addresses
     }
 
-    /// See [`RelayPolicy::findings`].
+    /// Those of [`RelayPolicy::findings`], after the finding that the old cluster has returned.
     pub fn findings(&self) -> impl Iterator<Item = Finding> {
-        self.policy.findings(millis(self.opened.elapsed())).into_iter()
+        self.old_cluster.finding().into_iter().chain(self.policy.findings(millis(self.opened.elapsed())))
     }
 
     fn start_write(&mut self, known: Known, now_ms: u64) {

@@ -17,6 +17,10 @@ pub const PORTABLE_MAX: usize = 3;
 pub const RELAYS_CHANGED: &str = "relays_changed";
 /// The finding that a member may still depend on a relay that the cluster is leaving.
 pub const MOVING: &str = "relay.moving";
+/// The finding that a cluster from which this one was recovered is running again.
+pub const SPLIT: &str = "cluster.split";
+/// The most [`OldRelay`]s that a node remembers.
+pub const OLD_RELAYS_MAX: usize = 2 * LISTED_MAX;
 /// The extension of the file, beside a node's configuration, that names the `relay.addresses` which `bankctl` wrote.
 /// It is no key of the configuration, because 0.5.0 would refuse that after a rollback.
 pub const SEEDS_EXTENSION: &str = "seeds";
@@ -68,6 +72,18 @@ pub struct RelayReport {
     pub list: RelayList,
     /// The addresses that it has configured, or at which it has found a relay.
     pub routes: Vec<RelayRoute>,
+    /// The relays from before a recovery, at most [`OLD_RELAYS_MAX`].
+    pub old_relays: Vec<OldRelay>,
+}
+
+/// A relay of a cluster that a recovery has replaced. The members of the new cluster keep asking it whether that
+/// cluster runs again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldRelay {
+    /// `host:port`. The new cluster may have a relay there too.
+    pub address: String,
+    /// The id of the replaced cluster.
+    pub cluster_id: [u8; 32],
 }
 
 /// An address as one node sees it.

@@ -5,6 +5,7 @@ use std::path::Path;
 use raftbank_ledger::{Hash, Header};
 
 use crate::chunk;
+use crate::directory::Increment;
 use crate::error::Error;
 use crate::listing::{increment_name, increment_numbers};
 use crate::manifest::{MANIFEST, Manifest};
@@ -43,6 +44,31 @@ impl End {
             }
         }
         end.ok_or_else(|| Error::corrupt(dir, "it has no intact manifest"))
+    }
+
+    /// The names of the voters at the end of that backup, according to its newest intact keys file. There are none if
+    /// every keys file is damaged.
+    ///
+    /// # Errors
+    /// `Newer`, `Io`.
+    pub fn voters(dir: &Path) -> Result<Vec<String>, Error> {
+        for number in increment_numbers(dir)?.into_iter().rev() {
+            let dir = dir.join(increment_name(number));
+            let manifest = Manifest::read(&dir.join(MANIFEST));
+            match manifest.and_then(|(manifest, checksum)| Increment { dir, manifest, checksum }.keys()) {
+                Ok(keys) => {
+                    let prefix = format!("{}/", keys.origin());
+                    return Ok(keys
+                        .nodes()
+                        .iter()
+                        .map(|key| key.name().trim_start_matches(&prefix).to_owned())
+                        .collect());
+                }
+                Err(error) if error.is_damage() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Vec::new())
     }
 }
 

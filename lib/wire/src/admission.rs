@@ -147,6 +147,8 @@ pub enum Answer {
     },
     /// The response to an [inquiry](crate::inquiry), never to a node: the name of a member that has met this one.
     KnownBy(Option<String>),
+    /// The response to a [roll call](crate::roll_call): the connected voters if they are a quorum, and otherwise none.
+    Quorum(Vec<String>),
 }
 
 /// Why a handshake failed.

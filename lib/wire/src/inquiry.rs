@@ -76,6 +76,7 @@ impl Inquiry {
             Ok((Answer::KnownBy(Some(name)), _)) => Verdict::KnownBy(name),
             Ok((Answer::KnownBy(None) | Answer::Welcome { .. }, _)) => Verdict::Unknown,
             Ok((Answer::Refuse { message, .. }, _)) => Verdict::Refused(message),
+            Ok((Answer::Quorum(_), _)) => Verdict::Refused("it answered another question".to_owned()),
             Err(AdmissionError::Frame(error)) => Verdict::Unreachable(error.to_string()),
             Err(AdmissionError::Stranger) => Verdict::Refused(RelayProblem::WrongSecret.message("it hung up")),
             Err(AdmissionError::Version { theirs }) => Verdict::Refused(other_version("the relay", theirs)),

@@ -30,6 +30,7 @@ pub mod paths;
 #[cfg(test)]
 mod properties;
 pub mod queue;
+pub mod roll_call;
 mod seal;
 pub mod server;
 mod split_socket;

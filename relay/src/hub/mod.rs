@@ -150,6 +150,11 @@ impl Hub {
         }
     }
 
+    /// Answers a roll call: see [`Admission::connected_quorum`].
+    pub fn connected_quorum(&self, cluster_id: [u8; 32]) -> Vec<String> {
+        self.lock().admission.connected_quorum(cluster_id)
+    }
+
     /// Connects a node, replacing the session `replaced`.
     ///
     /// # Errors

@@ -60,8 +60,8 @@ bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat rebuild restore from
 bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
 bankctl cluster install n1.bundle --rebuild: nat yes restore from
-bankctl cluster recover n9=a: backup from-backup dry-run yes force expires-in
-bankctl cluster recover n9=a --from-backup copy: backup keys from dry-run yes force expires-in
+bankctl cluster recover n9=a: backup from-backup dry-run lost yes again force expires-in
+bankctl cluster recover n9=a --from-backup copy: backup keys from dry-run lost yes again force expires-in
 bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force yes expires-in
 bankctl cluster relays 127.0.0.1: force
@@ -161,6 +161,7 @@ fn typed(option: &str, takes_value: bool) -> String {
     let value = match option {
         _ if !takes_value => return format!("--{option}"),
         "asset" => "USD",
+        "again" => "0123abcd",
         "meta" => "order=17",
         "date" => "2021-01-01",
         "pending" | "expires" | "expires-in" => "2h",

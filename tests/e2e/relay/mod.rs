@@ -7,6 +7,7 @@ mod forwarding;
 mod hostile;
 mod inquiry;
 mod list;
+mod old_cluster;
 mod other_version;
 mod program;
 mod repairs;

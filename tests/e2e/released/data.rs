@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::backups;
 use super::cluster::{NODES, Restored, succeed};
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5, json_lines, text};
+use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5, json_lines, sampled_clusters, text};
 
 #[test]
 fn released_raft_cluster_resumes() -> Result<()> {

@@ -76,7 +76,10 @@ doctors_command_revokes() {
 
 # The runbook's first step is left out on purpose: the health check alone must keep the old machines out.
 recover_on_n1() {
-  quietly as_root n1 "$(guide_block runbook.md 'cluster recover') --yes" || return 1
+  local command
+  command="$(guide_block runbook.md 'cluster recover') --lost n2,n3 $*" || return 1
+  # For a moment, members that have just gone still count as answering.
+  until_true as_root n1 "$command --dry-run" >/dev/null && quietly as_root n1 "$command" || return 1
   sed -i -E "s/[0-9a-f]{64}/$(cluster_id n1)/" "$STAGE/haproxy/haproxy.cfg" && balancer_run && payments_go_on
 }
 pair_is_added_again() { take_bundle n1 n2 && take_bundle n1 n3 && until_true readiness_is 200 n1 n2 n3; }
@@ -134,7 +137,7 @@ forks_suite() {
   check "nothing is lost" between_payments 'nothing_lost n2'
 
   must "quorum loss: n2 and n3 lose power" between_payments 'host crash n2 && host crash n3'
-  must "n1 forces a new cluster" recover_on_n1
+  must "n1 forces a new cluster" recover_on_n1 --again "$(cluster_id n1)"
   must "the old machines boot, and serve the old ledger" eval 'in_parallel boots_again n2 n3 && until_true readiness_is 200 n2 n3'
   check "HAProxy sends them nothing" old_ledger_gets_nothing
   must "they are stopped and added again" eval "each_host 'systemctl stop raftbankd' n2 n3 && pair_is_added_again"

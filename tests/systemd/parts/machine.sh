@@ -98,7 +98,7 @@ restored_machine_outlives_its_first_node() {
   on_machine 'systemctl start raftbank-httpd; systemctl stop raftbankd' && until_true pays_over_http restored
 }
 machine_recovers() {
-  on_machine 'bankctl cluster recover n2=127.0.0.1 n3=127.0.0.1 --node n1 --yes
+  on_machine 'bankctl cluster recover n2=127.0.0.1 n3=127.0.0.1 --node n1 --lost n2,n3
     bankctl cluster install n2.bundle --rebuild; bankctl cluster install n3.bundle --rebuild; bankctl balance carol' &&
     until_true voters_are n1 n1 n2 n3
 }

@@ -24,7 +24,7 @@ follow() {
     case $line in
     rclone*) ;; # the alternative to rsync
     rsync*) rsync_for "$1" "$line" ;;
-    *"cluster recover"*) quietly as_root "$1" "$line --yes" ;;
+    *"cluster recover"*) quietly as_root "$1" "$line --lost n1,n2,n3" ;;
     *) quietly as_root "$1" "$line" ;;
     esac || { echo "$line"; return 1; }
   done 3<<<"$block"
@@ -46,6 +46,9 @@ first_cluster_is_backed_up() {
 backups_are_bounded() { on n1 systemctl show -p Environment raftbank-backup | grep -o BACKUP_KEEP=3; }
 backups_are_frequent() { on n1 systemctl show -p TimersCalendar raftbank-backup.timer | grep -oF '*:00/5:00'; }
 drill_passes() { bring_keys "$1" "$2" && follow "$1" runbook.md --dry-run; }
+blank_machine_needs_the_lost_members() {
+  advises '--lost n1,n2,n3' recover_is_refused n1 not_confirmed '--from-backup /mnt/vault/raftbank --yes'
+}
 restores() { bring_keys n1 "$1" && follow n1 backup.md 'cluster recover' && until_true has_balance n1 alice "$2"; }
 retry_pays_nothing() { quietly as_root n1 'bankctl credit alice 2.50 --id second' && has_balance n1 alice 12.50; }
 restored_cluster_grows() { take_bundle n1 n2 && take_bundle n1 n3; }
@@ -79,8 +82,8 @@ restores_in_place() {
 
 is_restored_by_force() {
   local source='--from-backup /mnt/vault/raftbank --keys /mnt/new.keys --from /mnt/files'
-  as_root n1 "bankctl -o json cluster recover $source --force" 2>/dev/null | grep -o '"used_height":[1-9][0-9]*' &&
-    has_balance n1 alice 20.00
+  as_root n1 "bankctl -o json cluster recover $source --lost n2,n3 --again $(cluster_id n1) --force" 2>/dev/null |
+    grep -o '"used_height":[1-9][0-9]*' && has_balance n1 alice 20.00
 }
 
 offsite_suite() {
@@ -97,6 +100,7 @@ offsite_suite() {
 
   must "every machine is lost" blank_with_package n1 n2 n3
   must "n3 gets small log ranges" use_small_ranges n3
+  check "a script must name the backup's members as lost" blank_machine_needs_the_lost_members
   must "the guide restores the first member" restores old 12.50
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "a retry of a restored payment pays nothing" retry_pays_nothing

@@ -3,6 +3,8 @@
 # steps, and the return of the old machines. Sourced by `run`.
 
 OTHER_MEMBERS="n2=10.77.0.12 n3=10.77.0.13"
+RECOVERY="$OTHER_MEMBERS --lost n2,n3"
+RESTORE="--from-backup /mnt/second --keys /mnt/second.keys"
 # The line that the command prints as it begins each step, and so after the step before.
 REFOUND_STEPS=('stopping raftbankd' 'making n1 the only' 'starting raftbankd' 'resetting raftbank-relayd'
   'starting raftbank-httpd' "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
@@ -23,6 +25,36 @@ recover_is_refused() {
 }
 # advises TEXT CMD...
 advises() { "${@:2}" | grep -F -- "$1"; }
+# Both n1 and the backup have more blocks than n3.
+refusal_lists_both_sources() {
+  [ "$({ on n3 bankctl cluster recover --backup /mnt/first --yes 2>&1 || true; } | grep -c 'has newer blocks')" = 2 ]
+}
+loss_must_be_stated() {
+  local options
+  for options in '' --yes --force; do
+    advises '--lost n2,n3' recover_is_refused n1 not_confirmed "$OTHER_MEMBERS $options" || return 1
+  done
+}
+wrong_lists_are_refused() {
+  local list
+  for list in n2 '' n2,m3 n1,n2,n3; do
+    advises '--lost n2,n3' recover_is_refused n1 bad_argument "$OTHER_MEMBERS --lost=$list --force" || return 1
+  done
+}
+# repeat_is_refused ARGUMENTS
+repeat_is_refused() {
+  recover_is_refused n1 already_recovered "$1" && recover_is_refused n1 already_recovered "$1 --force"
+}
+# repeat_finishes ARGUMENTS: the cluster keeps its id.
+repeat_finishes() {
+  local before
+  before=$(cluster_id n1) && quietly as_root n1 "bankctl cluster recover $1" || return 1
+  [ "$(cluster_id n1)" = "$before" ] && as_root n1 'test ! -e /etc/raftbank/unfinished-recovery'
+}
+old_cluster_is_reported() {
+  until_true tells n1 cluster.split && refused on n1 bankctl status --check >/dev/null &&
+    { on n1 bankctl doctor || true; } | grep -E '^problem +cluster.split'
+}
 # A running node writes to its data directory, so that counts only while it is stopped.
 lasting_files() {
   as_root "$1" 'find /etc/raftbank /root -type f -printf "%p %M %u %s %T@\n" | sort
@@ -80,7 +112,7 @@ recovers_by_runbook() {
   command=$(guide_block runbook.md 'cluster recover' | sed 's/n3=10.77.0.13/n1=10.77.0.11/') && begun=$(milliseconds) || return 1
   { until_true gateway_is_ready n3 >/dev/null && echo $(($(milliseconds) - begun)) >"$STAGE/outage"; } 9>&- &
   ready=$!
-  quietly as_root n3 "$command --yes" && wait $ready && echo "the gateway was ready after $(cat "$STAGE/outage") ms"
+  quietly as_root n3 "$command --lost n1,n2" && wait $ready && echo "the gateway was ready after $(cat "$STAGE/outage") ms"
 }
 gateway_is_ready() { host near "$1" curl -fsS -m 1 -o /dev/null http://127.0.0.1:8645/readyz; }
 
@@ -90,7 +122,7 @@ old_backup_arrives_last() { cp -a "$STAGE"/first/2* "$STAGE/second/29990101T0000
 # No line is printed between the renames, so the last one is undone by hand.
 half_refound_is_finished() {
   local new
-  killed_at n1 'resetting raftbank-relayd' '' && new=$(cluster_id n1) || return 1
+  killed_at n1 'resetting raftbank-relayd' "--lost n2,n3 --again $(cluster_id n1)" && new=$(cluster_id n1) || return 1
   as_root n1 'systemctl stop raftbankd; cd /var/lib/raftbank/n1; mkdir .refound-ready; mv meta .refound-ready' || return 1
   { on n1 bankctl status 2>&1 || true; } | grep -q 'run as root: bankctl cluster recover' || { echo "no advice"; return 1; }
   quietly as_root n1 'bankctl cluster recover --yes' && [ "$(cluster_id n1)" = "$new" ] && gateway_serves_new_cluster n1
@@ -120,7 +152,7 @@ unmounted_member_keeps_its_key() {
 
 quorum_suite() {
   # shellcheck disable=SC2034 # read by logs
-  local HOSTS=$NODES second
+  local HOSTS=$NODES second again
   must "three blank hosts boot" blank_with_package n1 n2 n3
   must "a cluster of three is defined" new_cluster quorum n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13
   must "it is installed" in_parallel install_quorum_member n1 n2 n3
@@ -138,13 +170,16 @@ quorum_suite() {
   check "doctor does not advise against the relay" doctor_leaves_the_relay_alone
   check "n3 is sent to n1, which has more blocks" advises 'machine of n1 instead: bankctl cluster recover n3=10.77.0.13 n2=' \
     recover_is_refused n3 source_behind 'n1=10.77.0.11 n2=10.77.0.12 --yes'
+  check "the refusal lists every source with more blocks" refusal_lists_both_sources
+  check "a member that answers is not lost" recover_is_refused n3 bad_argument '--lost n1,n2 --force'
   must "n1 stops" on n1 systemctl stop raftbankd
   check "n3 is then sent to the backup" advises '--from-backup /mnt/first/' \
     recover_is_refused n3 source_behind '--backup /mnt/first --yes'
   must "n1 starts" on n1 systemctl start raftbankd
   must "n3 loses power" host crash n3
-  check "a script must pass --yes" recover_is_refused n1 not_confirmed "$OTHER_MEMBERS"
-  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$OTHER_MEMBERS" "${REFOUND_STEPS[@]}"
+  check "a script must pass --lost" loss_must_be_stated
+  check "it must name exactly the members that do not answer" wrong_lists_are_refused
+  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$RECOVERY" "${REFOUND_STEPS[@]}"
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "its backup verifies" new_backup_verifies n1
   check "the old keys are saved" old_keys_verify_old_backup
@@ -152,8 +187,10 @@ quorum_suite() {
   must "n3 boots" eval 'up_again n3 && host wait n3 >/dev/null'
   check "it does not recover a second time" recover_is_refused n3 already_recovered --yes
   must "n2 boots too, and the two form the old cluster" eval 'up_again n2 && until_true serves n3'
+  check "the new cluster reports them" old_cluster_is_reported
   check "their data is not set aside while they serve" old_cluster_is_not_overwritten
   must "their nodes are stopped" each_host 'systemctl stop raftbankd' n2 n3
+  check "the report ends" until_true refused tells n1 cluster.split
   must "n3 joins, while the relay of n2 still serves the old cluster" take_bundle n1 n3
   must "n2 joins, and its relay is reset" take_bundle n1 n2
   check "n1 and n2 have the relays" until_true relays_are n3 10.77.0.1{1,2}
@@ -175,18 +212,31 @@ quorum_suite() {
   check "the wrong keys file is noticed before anything changes" recover_is_refused n1 other_bank "--from-backup /mnt/first --keys /mnt/second.keys --yes"
   second=$(cluster_id n1)
   must "a restore fails after it has set n1 aside" \
-    killed_at n1 'writing the configuration' '--from-backup /mnt/second --keys /mnt/second.keys'
+    killed_at n1 'writing the configuration' "$RESTORE --lost n2,n3"
   check "an older backup is still compared with n1" advises 'put that data back' \
     recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
   must "n1 can be put back" old_member_is_put_back "$second"
   must "n1 restores in place, although it is killed after each step" \
-    killed_at_each_step n1 "$OTHER_MEMBERS --from-backup /mnt/second --keys /mnt/second.keys" "${RESTORE_STEPS[@]}"
+    killed_at_each_step n1 "$RECOVERY $RESTORE" "${RESTORE_STEPS[@]}"
   check "its old data is kept" as_root n1 'ls -d /var/lib/raftbank/n1.old-*/meta'
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   must "the old machines join" eval 'take_bundle n1 n3 && take_bundle n1 n2'
   check "doctor finds no problem" until_true doctor_is_content
   check "nothing is lost" nothing_lost n2
   check "every ledger verifies" verify_all
+
+  must "n1 loses sight of n2 and n3" each_host 'systemctl stop raftbankd' n2 n3
+  check "a repeat of the finished restore begins no other" repeat_is_refused "$RECOVERY $RESTORE"
+  again="$RECOVERY --again $(cluster_id n1)"
+  must "a second recovery names the cluster, and is killed during its backup" killed_at n1 'taking the new' "$again"
+  must "its bundles are installed" eval 'take_bundle n1 n3 && take_bundle n1 n2'
+  must "n1 loses sight of them" each_host 'systemctl stop raftbankd' n2 n3
+  check "a repeat of the interrupted recovery begins no other" repeat_is_refused "$again"
+  must "n1 reboots" eval 'host crash n1 && up_again n1 && host wait n1 >/dev/null && until_true on n1 bankctl status'
+  check "nor does it after that" repeat_is_refused "$again"
+  must "n2 and n3 return" eval "each_host 'systemctl start --no-block raftbankd' n2 n3 && until_true all_serve"
+  must "the repeat then finishes the recovery" repeat_finishes "$again"
+
   must "n2 and n3 stop again" each_host 'systemctl stop raftbankd' n2 n3
   check "a refound that was killed between two renames is finished" half_refound_is_finished
 }

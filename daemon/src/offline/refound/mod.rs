@@ -30,7 +30,7 @@ use crate::offline::chain_writer::ChainWriter;
 use crate::offline::leader_probe::{self, Sighting};
 use crate::offline::progress::ProgressLine;
 use crate::offline::stopped::StoppedMember;
-use crate::offline::{adoption, repair, staging};
+use crate::offline::{adoption, old_relays, repair, staging};
 use crate::random;
 
 /// A relay's words are untrusted, and are truncated to this many bytes.
@@ -265,6 +265,7 @@ fn fill(config: &Config, genesis: &GenesisBlock, survivor: &Survivor, new: &Path
         writer.append(&block)?;
         progress.set(done);
     }
+    old_relays::record(config, writer.state(), new)?;
     let identity = Hash(random::seed()?);
     // Keep the previous block's term, because no leader proposed this one.
     let term = writer.state().tip().term;

@@ -10,7 +10,7 @@ use raftbank_proofs::SignerKey;
 use raftbank_service::Failure;
 
 use super::chain_writer::ChainWriter;
-use super::refound;
+use super::{old_relays, refound};
 use crate::config::{Config, node_key};
 use crate::{data_dir, random};
 
@@ -41,6 +41,7 @@ impl<'a> Takeover<'a> {
     /// has none.
     pub fn finish(self, mut writer: ChainWriter) -> Result<NewCluster, Failure> {
         let Self { config, key } = self;
+        old_relays::record(config, writer.state(), writer.dir())?;
         let is_key_new = key.is_none();
         let key = match key {
             Some(key) => key,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::relay_list::{LISTED_MAX, RelayReport};
+use raftbank_api::relay_list::{LISTED_MAX, OLD_RELAYS_MAX, RelayReport};
 use raftbank_consensus::NodeId;
 
 use crate::context::Context;
@@ -50,7 +50,9 @@ impl RelayReports {
     }
 
     pub fn receive(&mut self, from: NodeId, report: RelayReport, cx: &mut Context) {
-        let is_bounded = report.list.relays.len() <= LISTED_MAX && report.routes.len() <= ROUTES_MAX;
+        let is_bounded = report.list.relays.len() <= LISTED_MAX
+            && report.routes.len() <= ROUTES_MAX
+            && report.old_relays.len() <= OLD_RELAYS_MAX;
         if !is_bounded || self.received.get(&from) == Some(&report) {
             return;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::relay_list::{LISTED_MAX, RelayList};
+use raftbank_api::relay_list::{LISTED_MAX, OLD_RELAYS_MAX, OldRelay, RelayList};
 use serde::{Deserialize, Serialize};
 
 /// Bounds the relays that a series of unfinished moves leaves behind.
@@ -42,6 +42,9 @@ pub struct Known {
     /// Addresses that are no longer dialled, although the configuration or the list has them. 0.5.0 ignores this.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub given_up: BTreeSet<String>,
+    /// The relays from before a recovery. The survivor passes them on to the members that join.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub old_relays: Vec<OldRelay>,
 }
 
 impl Known {
@@ -53,6 +56,13 @@ impl Known {
         let all = configured.chain(listed).chain(&self.former).chain(offered.into_iter().take(LISTED_MAX));
         let mut seen: BTreeSet<&String> = self.given_up.iter().collect();
         all.filter(|address| seen.insert(address)).map(String::as_str).collect()
+    }
+
+    /// Adds an old relay, unless it is known already or the bound is reached.
+    pub fn remember(&mut self, relay: &OldRelay) {
+        if self.old_relays.len() < OLD_RELAYS_MAX && !self.old_relays.contains(relay) {
+            self.old_relays.push(relay.clone());
+        }
     }
 
     /// Replaces the list. Whatever was dialled and is not in the new one becomes a former relay.

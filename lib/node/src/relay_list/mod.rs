@@ -20,7 +20,7 @@ mod moves;
 mod tests;
 mod view;
 
-use raftbank_api::relay_list::{LinkState, ListedRelay, RELAYS_CHANGED, RelayList, RelayReport, RelaysReply};
+use raftbank_api::relay_list::{LinkState, ListedRelay, OldRelay, RELAYS_CHANGED, RelayList, RelayReport, RelaysReply};
 use raftbank_api::{ApiError, FailKind, Finding, Level, RelayConnection};
 
 pub use self::known::{Configured, Known, Origin};
@@ -136,6 +136,11 @@ impl RelayPolicy {
         &self.reply
     }
 
+    /// The relays from before a recovery. The list only grows.
+    pub fn old_relays(&self) -> &[OldRelay] {
+        &self.known.old_relays
+    }
+
     /// Replaces the list of this version.
     ///
     /// # Errors
@@ -240,7 +245,7 @@ impl RelayPolicy {
             *lasting = found.filter(|_| is_member(node.cx.id().0)).map(|finding| (finding, since_ms));
         }
         let list = crate::rules::reported_list(&self.stored.list, &self.known.list).clone();
-        let report = RelayReport { list, routes: view.routes() };
+        let report = RelayReport { list, routes: view.routes(), old_relays: self.known.old_relays.clone() };
         if report != self.report {
             // This node's own report is an input of the review too.
             self.reviewed = None;

@@ -1,5 +1,5 @@
 use raftbank_api::RelayConnection;
-use raftbank_api::relay_list::{LinkState, ListedRelay, RelayList, RelayReport, RelayRoute};
+use raftbank_api::relay_list::{LinkState, ListedRelay, OLD_RELAYS_MAX, OldRelay, RelayList, RelayReport, RelayRoute};
 
 use super::known::{Configured, Known, Origin};
 use super::view::{Member, View, check};
@@ -206,4 +206,20 @@ fn invalid_lists_are_not_used() {
     for addresses in [&[][..], &["a"], &["a:1", "a:1"], &["a:1"; 9]] {
         assert!(check(&listed(addresses).list.relays).is_err(), "{addresses:?}");
     }
+}
+
+#[test]
+fn old_relays_are_learned_once_and_within_their_bound() {
+    let learn = |known: &Known, addresses: Vec<String>| {
+        let old_relays = addresses.into_iter().map(|address| OldRelay { address, cluster_id: [1; 32] }).collect();
+        let report = RelayReport { old_relays, ..RelayReport::default() };
+        View { configured: &[], known, members: &voters(3, Some(&report)), links: &[], aliases: &[] }.learn()
+    };
+    let known = learn(&Known::default(), vec!["a:1".to_owned(), "no port".to_owned()]);
+    assert_eq!(known.old_relays, [OldRelay { address: "a:1".to_owned(), cluster_id: [1; 32] }]);
+    assert_eq!(learn(&known, Vec::new()), known, "a member that has just joined does not erase them");
+
+    let full = learn(&known, (1..100).map(|port| format!("b:{port}")).collect());
+    assert_eq!(full.old_relays.len(), OLD_RELAYS_MAX);
+    assert_eq!(full.old_relays[0], known.old_relays[0]);
 }

@@ -77,6 +77,9 @@ impl<'a> View<'a> {
             };
             let offered = report.routes.iter().filter(is_offered).map(|route| route.address.clone());
             known.offered.insert(member.name.to_owned(), offered.take(LISTED_MAX).collect());
+            for relay in report.old_relays.iter().filter(|relay| is_valid(&relay.address)) {
+                known.remember(relay);
+            }
         }
         known.offered.retain(|name, offered| !self.is_set() && self.is_member(name) && !offered.is_empty());
         for address in dialled.into_iter().filter(|address| !is_loopback(address)) {

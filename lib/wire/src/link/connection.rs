@@ -59,6 +59,7 @@ pub(super) async fn attempt(
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
         Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
         Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Refused(IS_FENCED.to_owned()),
+        Ok((Answer::Quorum(_), _)) => return AttemptEnd::Failed("handshake: unexpected response".to_owned()),
         Err(AdmissionError::Stranger) => return AttemptEnd::Stranger,
         Err(AdmissionError::Version { theirs }) => return AttemptEnd::OtherVersion(theirs),
         Err(error) => return AttemptEnd::Failed(format!("handshake: {error}")),

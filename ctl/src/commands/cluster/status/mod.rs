@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use raftbank_api::causes;
 use raftbank_api::member_health::LeaderReport;
+use raftbank_api::relay_list::SPLIT;
 use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
 use raftbank_client::bodies::{FindingBody, StatusBody, StorageBody};
 use raftbank_frontend::availability::{Availability, Verdict};
@@ -48,7 +49,7 @@ Examples:
   bankctl status --watch
   bankctl status --check --json")]
 pub struct StatusArgs {
-    /// Exit with code 4 unless the cluster is available.
+    /// Exit with code 4 unless the cluster is available, or if the old cluster runs again after a recovery.
     #[arg(long)]
     check: bool,
     /// Refresh every second until Ctrl-C.
@@ -63,7 +64,7 @@ pub async fn run(context: &mut Context, args: StatusArgs) -> Result<(), Failure>
     let report = context.with_spinner(Report::read(context, args.check)).await?;
     context.say_served_by(&report.survey.clients[0].socket().await);
     report.print(context.out);
-    if args.check && report.survey.verdict.availability != Availability::Available {
+    if args.check && !report.passes_check() {
         return Err(Failure::printed(FailKind::NotExecuted));
     }
     Ok(())
@@ -87,6 +88,12 @@ impl Report {
         }
         let storage = survey.clients[0].within(context.timeout.min(STORAGE_WAIT)).storage().await.ok();
         Ok(Self { survey, storage })
+    }
+
+    fn passes_check(&self) -> bool {
+        let mut findings = self.survey.nodes.iter().flat_map(|node| &node.status.findings);
+        let is_split = findings.any(|finding| finding.check == SPLIT);
+        self.survey.verdict.availability == Availability::Available && !is_split
     }
 
     fn print(&self, out: Out) {

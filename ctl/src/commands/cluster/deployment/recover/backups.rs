@@ -54,6 +54,11 @@ pub fn choose(root: &Path, keys: Option<&Path>) -> Result<Source, Failure> {
     })
 }
 
+/// The voters of the cluster that wrote this backup.
+pub fn voters(path: &Path) -> Result<Vec<String>, Failure> {
+    Ok(End::voters(&Backup::newest(path)?)?)
+}
+
 /// The longest backup of each cluster in `root`, and those that cannot be read. The cluster that wrote last comes last.
 fn longest_in(root: &Path) -> Result<Vec<Source>, Failure> {
     let newest = Backup::newest(root)?;

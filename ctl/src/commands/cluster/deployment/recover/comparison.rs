@@ -58,10 +58,13 @@ pub struct Comparison {
     pub cluster_id: [u8; 32],
     pub end: LogEnd,
     pub others: Vec<Source>,
-    pub old_cluster: OldCluster,
+    /// Everything that applies.
+    pub old_cluster: Vec<OldCluster>,
+    /// The old cluster's members that do not answer, and may be running without this machine.
+    pub silent: Vec<String>,
 }
 
-/// What this machine knows about the old cluster.
+/// Something that this machine knows about the old cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OldCluster {
     /// This machine's member is its only voter, and is serving.
@@ -76,7 +79,6 @@ pub enum OldCluster {
     MayHaveSuccessor(String),
     /// It has no leader, but enough of its voters are left to elect one.
     HasQuorum,
-    NoLeaderHeard,
     /// This machine's member reaches no relay.
     IsOutOfReach,
     /// This machine's member was removed, so the relays no longer connect it to the other members.
@@ -90,14 +92,32 @@ pub enum OldCluster {
 pub enum Objection<'a> {
     Serving,
     Leader(&'a str),
+    /// There are other members, and none of them is lost. They may elect a leader at any moment.
+    AllAnswer,
+    /// An earlier recovery on this machine has made the cluster with this id, and `--again` does not name it.
+    Repeat(&'a str),
     /// With the address of the other cluster's relay.
     Successor(&'a str),
     /// With the address of the relay that shows it.
     OtherVersion(&'a str),
     Fenced,
+    /// This machine's member was removed.
+    Removed,
     Behind(&'a Source),
     /// A source of another cluster is both longer and later.
     Outdated(&'a Source),
+}
+
+impl Objection<'_> {
+    /// `--force` cannot override a repeat, because it would be repeated with the rest of the command.
+    pub fn can_be_forced(&self) -> bool {
+        !matches!(self, Self::Repeat(_))
+    }
+
+    /// Whether it says that another cluster may be running, and not just that another source has more blocks.
+    pub fn is_about_a_fork(&self) -> bool {
+        !matches!(self, Self::Behind(_) | Self::Outdated(_))
+    }
 }
 
 impl Place {
@@ -125,57 +145,84 @@ impl Comparison {
         if matches!(self.place, Place::Backup { .. }) { Origin::Backup } else { Origin::Member }
     }
 
-    pub fn objection(&self) -> Option<Objection<'_>> {
-        match &self.old_cluster {
-            OldCluster::IsLedFromHere => return Some(Objection::Serving),
-            OldCluster::HasLeader(evidence) => return Some(Objection::Leader(evidence)),
-            OldCluster::HasSuccessor(relay) => return Some(Objection::Successor(relay)),
-            OldCluster::HasOtherVersion(relay) => return Some(Objection::OtherVersion(relay)),
-            _ => {}
-        }
-        if self.is_fenced {
-            return Some(Objection::Fenced);
-        }
-        // The best source, so that the operator is not sent on again from there. Members come first and win a tie.
-        let mut best = None;
-        let mut best_end = self.end;
-        for source in self.same_cluster().filter(|source| source.condition == Condition::Usable) {
-            if let Some(end) = source.end.filter(|end| end.is_ahead_of(&best_end)) {
-                best = Some(source);
-                best_end = end;
+    /// Every objection, the gravest first. `repeated` is the cluster that an earlier recovery has made, if this command
+    /// may be a repeat of that one.
+    pub fn objections<'a>(&'a self, repeated: Option<&'a str>) -> Vec<Objection<'a>> {
+        let mut objections = Vec::new();
+        for fact in &self.old_cluster {
+            match fact {
+                OldCluster::IsLedFromHere => objections.push(Objection::Serving),
+                OldCluster::HasLeader(evidence) => objections.push(Objection::Leader(evidence)),
+                OldCluster::HasSuccessor(relay) => objections.push(Objection::Successor(relay)),
+                OldCluster::HasOtherVersion(relay) => objections.push(Objection::OtherVersion(relay)),
+                _ => {}
             }
         }
+        objections.extend(repeated.map(Objection::Repeat));
+        if self.is_fenced {
+            objections.push(Objection::Fenced);
+        }
+        if self.origin() == Origin::Member && self.old_cluster.contains(&OldCluster::HasRemovedMember) {
+            objections.push(Objection::Removed);
+        }
+        let has_peers = self.others.iter().any(|source| matches!(source.place, Place::Peer(_)));
+        if has_peers && self.silent.is_empty() && self.old_cluster.contains(&OldCluster::HasQuorum) {
+            objections.push(Objection::AllAnswer);
+        }
+        objections.extend(self.sources_ahead().into_iter().map(Objection::Behind));
         let outdated =
-            || self.others.iter().find(|source| self.is_longer_stranger(source) && self.is_later_stranger(source));
-        best.map(Objection::Behind).or_else(|| outdated().map(Objection::Outdated))
+            self.others.iter().filter(|source| self.is_longer_stranger(source) && self.is_later_stranger(source));
+        objections.extend(outdated.map(Objection::Outdated));
+        objections
+    }
+
+    /// The usable sources with newer blocks. The best comes first, so that the operator is not sent on again from there.
+    /// Members are listed before backups, and so win a tie.
+    fn sources_ahead(&self) -> Vec<&Source> {
+        let mut ahead = Vec::new();
+        let mut best_end = self.end;
+        for source in self.same_cluster().filter(|source| source.condition == Condition::Usable) {
+            let Some(end) = source.end else { continue };
+            if end.is_ahead_of(&best_end) {
+                best_end = end;
+                ahead.insert(0, source);
+            } else if end.is_ahead_of(&self.end) {
+                ahead.push(source);
+            }
+        }
+        ahead
     }
 
     /// What is suspicious, but may be intended.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        match &self.old_cluster {
-            OldCluster::MayHaveSuccessor(relay) => warnings.push(format!(
-                "the relay at {relay} no longer has this cluster's secret. If the ledger was restored there, there will \
-                 be two ledgers. Check with bankctl status on that machine"
-            )),
-            OldCluster::HasRemovedMember => warnings.push(
-                "this machine's member was removed. The cluster may be running without it, and may have many more \
-                 blocks. Check with bankctl status on another machine"
-                    .to_owned(),
-            ),
-            OldCluster::HasQuorum => warnings.push(
-                "enough voters are left for a quorum, so the old cluster may need no recovery. Start this machine's \
-                 node if it is stopped, and run bankctl status"
-                    .to_owned(),
-            ),
-            OldCluster::Unknown => warnings.push(
-                "this machine cannot tell whether the old cluster still runs. If it does, there will be two ledgers"
-                    .to_owned(),
-            ),
-            OldCluster::IsOutOfReach => warnings.push(
-                "this machine reaches no relay, so it cannot tell whether the other members are still running".to_owned(),
-            ),
-            _ => {}
+        for fact in &self.old_cluster {
+            match fact {
+                OldCluster::MayHaveSuccessor(relay) => warnings.push(format!(
+                    "the relay at {relay} no longer has this cluster's secret. If the ledger was restored there, there \
+                     will be two ledgers. Check with bankctl status on that machine"
+                )),
+                // For a recovery from that member, it is an objection.
+                OldCluster::HasRemovedMember if self.origin() == Origin::Backup => warnings.push(
+                    "this machine's member was removed. The cluster may be running without it, and may have many more \
+                     blocks. Check with bankctl status on another machine"
+                        .to_owned(),
+                ),
+                OldCluster::HasQuorum => warnings.push(
+                    "enough voters are left for a quorum, so the old cluster may need no recovery. Start this \
+                     machine's node if it is stopped, and run bankctl status"
+                        .to_owned(),
+                ),
+                OldCluster::Unknown => warnings.push(
+                    "this machine cannot tell whether the old cluster still runs. If it does, there will be two ledgers"
+                        .to_owned(),
+                ),
+                OldCluster::IsOutOfReach => warnings.push(
+                    "this machine reaches no relay, so it cannot tell whether the other members are still running"
+                        .to_owned(),
+                ),
+                _ => {}
+            }
         }
         warnings.extend(self.others.iter().filter_map(|source| self.warning_about(source)));
         warnings
@@ -211,12 +258,6 @@ impl Comparison {
             )),
             _ => None,
         }
-    }
-
-    /// The members that may have stored later blocks.
-    pub fn unreachable(&self) -> Vec<String> {
-        let unreachable = self.others.iter().filter(|source| source.condition == Condition::Unreachable);
-        unreachable.map(|source| source.place.name()).collect()
     }
 
     /// Whether a source of another cluster has more blocks. A restore may have dropped those on purpose.
@@ -265,7 +306,8 @@ mod tests {
             cluster_id: OURS,
             end: end(10),
             others: others.to_vec(),
-            old_cluster: OldCluster::NoLeaderHeard,
+            old_cluster: Vec::new(),
+            silent: Vec::new(),
         }
     }
 
@@ -273,27 +315,51 @@ mod tests {
     fn longest_source_is_accepted_without_a_warning() {
         let others = [peer("n2", Condition::Usable, 10), peer("n3", Condition::Unreachable, 10), backup(OURS, 7)];
         let comparison = beside(&others);
-        assert_eq!(comparison.objection(), None);
+        assert_eq!(comparison.objections(None), []);
         assert_eq!(comparison.warnings(), [""; 0]);
-        assert_eq!(comparison.unreachable(), ["n3"]);
     }
 
     #[test]
     fn operator_is_sent_to_the_source_with_the_most_blocks() {
         let others = [peer("n2", Condition::Usable, 11), peer("n3", Condition::Usable, 12), backup(OURS, 12)];
-        assert_eq!(beside(&others).objection(), Some(Objection::Behind(&others[1])), "a member needs no replay");
+        assert_eq!(beside(&others).objections(None)[0], Objection::Behind(&others[1]), "a member needs no replay");
         let others = [peer("n2", Condition::Usable, 11), backup(OURS, 12)];
-        assert_eq!(beside(&others).objection(), Some(Objection::Behind(&others[1])));
+        assert_eq!(beside(&others).objections(None)[0], Objection::Behind(&others[1]));
     }
 
     #[test]
-    fn leader_and_fence_come_before_any_comparison() {
-        let comparison = Comparison { is_fenced: true, ..beside(&[backup(OURS, 12)]) };
-        assert_eq!(comparison.objection(), Some(Objection::Fenced));
-        let comparison = Comparison { old_cluster: OldCluster::HasLeader("n2 leads it".to_owned()), ..comparison };
-        assert_eq!(comparison.objection(), Some(Objection::Leader("n2 leads it")));
-        let comparison = Comparison { old_cluster: OldCluster::HasOtherVersion("relay:7400".to_owned()), ..comparison };
-        assert_eq!(comparison.objection(), Some(Objection::OtherVersion("relay:7400")));
+    fn no_objection_hides_another() {
+        let others = [peer("n2", Condition::Usable, 11), backup(OURS, 12), backup([2; 32], 13), backup([3; 32], 14)];
+        let old_cluster = vec![
+            OldCluster::HasLeader("n2 leads it".to_owned()),
+            OldCluster::HasSuccessor("a:1".to_owned()),
+            OldCluster::HasOtherVersion("c:1".to_owned()),
+            OldCluster::MayHaveSuccessor("b:1".to_owned()),
+            OldCluster::HasRemovedMember,
+        ];
+        let comparison = Comparison { is_fenced: true, old_cluster, ..beside(&others) };
+        let expected = [
+            Objection::Leader("n2 leads it"),
+            Objection::Successor("a:1"),
+            Objection::OtherVersion("c:1"),
+            Objection::Repeat("0202"),
+            Objection::Fenced,
+            Objection::Removed,
+            Objection::Behind(&others[1]),
+            Objection::Behind(&others[0]),
+            Objection::Outdated(&others[2]),
+            Objection::Outdated(&others[3]),
+        ];
+        assert_eq!(comparison.objections(Some("0202")), expected);
+        assert!(comparison.warnings().concat().contains("b:1"));
+    }
+
+    #[test]
+    fn cluster_between_two_leaders_is_not_recovered() {
+        let electing = |others: &[Source]| Comparison { old_cluster: vec![OldCluster::HasQuorum], ..beside(others) };
+        let peers = [peer("n2", Condition::Usable, 10), peer("n3", Condition::Usable, 10)];
+        assert_eq!(electing(&peers).objections(None), [Objection::AllAnswer]);
+        assert_eq!(electing(&[]).objections(None), [], "the only member is stopped");
     }
 
     #[test]
@@ -307,7 +373,7 @@ mod tests {
             (Source { end: Some(LogEnd { height: 11, ..end(9) }), ..backup([2; 32], 9) }, "has more blocks"),
         ] {
             let comparison = beside(&[source]);
-            assert_eq!(comparison.objection(), None, "{words}");
+            assert_eq!(comparison.objections(None), [], "{words}");
             assert!(comparison.warnings().concat().contains(words), "{words}");
         }
     }
@@ -315,9 +381,9 @@ mod tests {
     #[test]
     fn backup_of_another_cluster_matters_only_if_it_goes_further() {
         let earlier = beside(&[backup([2; 32], 9)]);
-        assert_eq!(earlier.objection(), None);
+        assert_eq!(earlier.objections(None), []);
         assert_eq!(earlier.warnings(), [""; 0]);
         let successor = [backup([2; 32], 11)];
-        assert_eq!(beside(&successor).objection(), Some(Objection::Outdated(&successor[0])));
+        assert_eq!(beside(&successor).objections(None), [Objection::Outdated(&successor[0])]);
     }
 }

@@ -12,6 +12,7 @@ use super::comparison::Origin;
 use super::journal::Journal;
 use super::local_node::LocalNode;
 use super::members::{self, Members};
+use super::repeat::LastRecovery;
 use super::report::{self, Recovered};
 use super::{RecoverArgs, keys_files};
 use crate::commands::cluster::deployment::add::{self, NewMember, Purpose};
@@ -91,6 +92,7 @@ async fn start_node(node: &LocalNode, journal: &mut Journal) -> Result<StatusRep
         let message = format!("{} has started with its old data, not with {}", node.unit, node.data_dir.display());
         return Err(Failure::internal(message).hint(format!("look for overrides with: systemctl cat {}", node.unit)));
     }
+    LastRecovery { cluster: cluster.clone(), previous_cluster: journal.previous_cluster.clone() }.write()?;
     journal.cluster = Some(cluster);
     journal.write()?;
     Ok(node.client().status().await?)

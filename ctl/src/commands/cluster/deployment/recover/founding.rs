@@ -9,7 +9,7 @@ use raftbank_api::{FailKind, StatusReply};
 use super::RecoverArgs;
 use super::comparison::Place;
 use super::journal::Journal;
-use super::local_node::LocalNode;
+use super::local_node::{LocalNode, NodeState};
 use super::members::Members;
 use crate::commands::cluster::deployment::bundle::{Bundle, Lifetime};
 use crate::commands::cluster::deployment::config::ETC;
@@ -19,6 +19,7 @@ use crate::commands::cluster::restore::Source;
 use crate::failure::Failure;
 use crate::local::files;
 use crate::local::raftbankd;
+use crate::local::recovery::JOURNAL_FILE;
 use crate::local::space::free_bytes;
 use crate::output::describe::bytes;
 use crate::output::{Out, note};
@@ -123,6 +124,25 @@ pub fn check_restore(args: &RecoverArgs, node: &LocalNode) -> Result<Vec<String>
     Ok(warnings)
 }
 
+/// Refuses to restore again if an interrupted restore has made a cluster, whose data cannot be read now.
+pub fn check_not_restored(earlier: Option<&Journal>, node: &LocalNode, state: &NodeState) -> Result<(), Failure> {
+    // Once the journal names the new cluster, `--again` can name it too.
+    let unnamed = earlier.filter(|journal| journal.cluster.is_none() && state.cluster().is_none());
+    let Some(bundle) = unnamed.and_then(|journal| journal.bundle.as_ref()) else { return Ok(()) };
+    if install::stage(bundle)? < Stage::Initialized {
+        return Ok(());
+    }
+    let dir = node.data_dir.display();
+    let why = match state {
+        NodeState::Unreadable(why) => why.clone(),
+        _ => format!("{dir} has no ledger now"),
+    };
+    let message = format!("nothing was changed: an interrupted recovery has already restored the ledger, but {why}");
+    Err(Failure::usage("already_recovered", message)
+        .hint(format!("repeat this command once the node has started, or its disk is mounted: findmnt -T {dir}"))
+        .then(format!("only if the restored data is lost for good, first run: rm {ETC}/{JOURNAL_FILE}")))
+}
+
 /// This machine's bundle. An interrupted installation can only be continued with the bundle that began it.
 pub fn own_bundle(members: &Members, earlier: Option<&Journal>, lifetime: Lifetime) -> Result<Bundle, Failure> {
     let own = members.own_placement()?;
@@ -136,12 +156,13 @@ pub fn own_bundle(members: &Members, earlier: Option<&Journal>, lifetime: Lifeti
     new::restore_bundle(own, lifetime)
 }
 
-/// Sets any old member aside, restores the backup, and starts the node and its relay.
+/// Sets any old member aside, restores the backup, and starts the node and its relay. `to_stop` is the old member, if
+/// it must go although it may have a leader.
 pub async fn restore(
     out: Out,
     args: &RecoverArgs,
     backup: &Place,
-    node: &LocalNode,
+    to_stop: Option<&LocalNode>,
     bundle: &Bundle,
     journal: &mut Journal,
     lock: &File,
@@ -152,7 +173,7 @@ pub async fn restore(
     journal.bundle = Some(bundle.clone());
     journal.write()?;
     // Otherwise the installation asks the old node once more whether it has a leader.
-    if args.force {
+    if let Some(node) = to_stop {
         systemd::control(&["stop", &node.unit]).await?;
     }
     let installed = install::install_restored(out, bundle, Some(restore), args.from.as_deref(), lock).await;

@@ -42,6 +42,8 @@ pub struct Journal {
     from_backup: Option<PathBuf>,
     /// The member that a restore replaces. If the restore fails, the next backup must be compared with it too.
     replaced_member: Option<ReplacedMember>,
+    /// The members that were confirmed to be lost.
+    lost: Option<Vec<String>>,
     /// The new cluster, once its node has started.
     pub cluster: Option<String>,
     /// This machine's bundle, for a restore.
@@ -83,10 +85,6 @@ impl Journal {
         state: &NodeState,
     ) -> Result<Self, Failure> {
         let dir = std::env::current_dir().map_err(|error| unwritable(Path::new("."), &error))?;
-        let replaced_cluster = match state {
-            NodeState::Known(report) => Some(hex::encode(report.cluster_id)),
-            _ => None,
-        };
         Ok(Self {
             command: args.command(node),
             dir,
@@ -96,7 +94,8 @@ impl Journal {
             previous_cluster: hex::encode(comparison.cluster_id),
             height: comparison.end.height,
             time_ms: comparison.end.time_ms,
-            replaced_cluster,
+            replaced_cluster: state.cluster(),
+            lost: Some(comparison.silent.clone()),
             ..Self::default()
         })
     }
@@ -143,6 +142,13 @@ impl Journal {
         Some(Source { place, condition: Condition::Usable, cluster_id: Some(cluster_id), end: Some(end) })
     }
 
+    /// The members that did not answer when this restore of `cluster_id` began, if the member that listened for them is
+    /// gone by now. The command that was confirmed then must still finish the restore.
+    pub fn silent_members(&self, state: &NodeState, cluster_id: [u8; 32]) -> Option<Vec<String>> {
+        let is_same_restore = self.bundle.is_some() && self.previous_cluster == hex::encode(cluster_id);
+        self.lost.clone().filter(|_| is_same_restore && !matches!(state, NodeState::Known(_)))
+    }
+
     /// Once the new cluster exists, naming another backup cannot change its ledger.
     pub fn check_source(&self, from_backup: Option<&Path>, unit: &str) -> Result<(), Failure> {
         let Some(named) = from_backup else { return Ok(()) };
@@ -159,18 +165,19 @@ impl Journal {
             .then(format!("to replace its ledger afterwards, run systemctl stop {unit}, and repeat this command")))
     }
 
-    /// Whether this recovery has given the node its new identity. The journal of an abandoned recovery must not keep a
-    /// later one from happening, so the new cluster must also be able to serve.
-    pub fn is_founded(&self, state: &NodeState) -> bool {
+    /// The cluster that this recovery has made, as far as the journal or the node's data shows that.
+    pub fn new_cluster(&self, state: &NodeState) -> Option<String> {
+        let is_old =
+            |cluster: &String| *cluster == self.previous_cluster || self.replaced_cluster.as_ref() == Some(cluster);
+        self.cluster.clone().or_else(|| state.cluster().filter(|cluster| !is_old(cluster)))
+    }
+
+    /// Whether the node has its new identity, and the new cluster can serve, which the remaining steps need.
+    pub fn can_be_finished(&self, state: &NodeState) -> bool {
         let NodeState::Known(report) = state else { return false };
-        let cluster = hex::encode(report.cluster_id);
-        match &self.cluster {
-            Some(new) => *new == cluster && (report.is_sole_voter || report.leader.is_some()),
-            None => {
-                let is_old = cluster == self.previous_cluster || self.replaced_cluster == Some(cluster);
-                !is_old && report.is_sole_voter
-            }
-        }
+        // This command adds members only after it has recorded the new cluster.
+        let can_serve = report.is_sole_voter || self.cluster.is_some() && report.leader.is_some();
+        can_serve && self.new_cluster(state) == state.cluster()
     }
 }
 
@@ -207,16 +214,16 @@ mod tests {
     fn recovery_continues_only_with_the_identity_that_it_has_made() {
         // Cluster 1 is restored on a machine with data of cluster 2.
         let confirmed = Journal { previous_cluster: id(1), replaced_cluster: Some(id(2)), ..Journal::default() };
-        assert!(!confirmed.is_founded(&NodeState::NoData));
-        assert!(!confirmed.is_founded(&node(1, true, None)));
-        assert!(!confirmed.is_founded(&node(2, true, None)), "the old data is still in place");
-        assert!(confirmed.is_founded(&node(3, true, None)));
-        assert!(!confirmed.is_founded(&node(3, false, None)), "the machine has joined another cluster since");
+        assert!(!confirmed.can_be_finished(&NodeState::NoData));
+        assert!(!confirmed.can_be_finished(&node(1, true, None)));
+        assert!(!confirmed.can_be_finished(&node(2, true, None)), "the old data is still in place");
+        assert!(confirmed.can_be_finished(&node(3, true, None)));
+        assert!(!confirmed.can_be_finished(&node(3, false, None)), "the machine has joined another cluster since");
 
         let started = Journal { cluster: Some(id(3)), ..confirmed };
-        assert!(started.is_founded(&node(3, true, None)));
-        assert!(started.is_founded(&node(3, false, Some("n2 leads it"))), "bundles were installed meanwhile");
-        assert!(!started.is_founded(&node(3, false, None)), "the new cluster has lost its quorum too");
-        assert!(!started.is_founded(&node(4, true, None)));
+        assert!(started.can_be_finished(&node(3, true, None)));
+        assert!(started.can_be_finished(&node(3, false, Some("n2 leads it"))), "bundles were installed meanwhile");
+        assert!(!started.can_be_finished(&node(3, false, None)), "the new cluster has lost its quorum too");
+        assert!(!started.can_be_finished(&node(4, true, None)));
     }
 }

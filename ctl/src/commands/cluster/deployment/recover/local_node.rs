@@ -46,6 +46,16 @@ pub enum NodeState {
     Known(SurvivorReport),
 }
 
+impl NodeState {
+    /// The id of the cluster that the data belongs to, in hexadecimal.
+    pub fn cluster(&self) -> Option<String> {
+        match self {
+            Self::Known(report) => Some(hex::encode(report.cluster_id)),
+            _ => None,
+        }
+    }
+}
+
 impl LocalNode {
     /// Returns the node that these sockets name, or else the machine's only node.
     pub fn select(sockets: &[PathBuf]) -> Result<Self, Failure> {

@@ -1,16 +1,19 @@
 //! `cluster recover`: makes this machine the first member of a new cluster, from its own data or from a backup.
 //!
 //! It looks first and changes nothing until the operator has confirmed. A journal then lets a repeated command finish
-//! the job, instead of giving the cluster yet another identity.
+//! the job. A repeated command never gives the cluster yet another identity: see [`repeat`].
 
 mod backups;
 mod comparison;
+mod consent;
 mod finish;
 mod founding;
 mod journal;
 mod keys_files;
 mod local_node;
 mod members;
+mod refusal;
+mod repeat;
 mod report;
 mod sources;
 
@@ -18,12 +21,12 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_api::FailKind;
 
-use self::comparison::Origin;
+use self::comparison::{Objection, Origin};
 use self::journal::Journal;
 use self::local_node::{LocalNode, NodeState};
 use self::members::Members;
+use self::repeat::LastRecovery;
 use super::address::Placement;
 use super::bundle::Lifetime;
 use super::{install, systemd};
@@ -32,18 +35,19 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::other_version;
 use crate::output::note;
-use crate::prompt;
 
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Run it as root on a surviving member, or with --from-backup on any machine with the package. It compares the \
-survivors and the backups, says what may be lost, and asks. It then starts this machine as the only member of a \
-cluster with a new id, and writes a keys file and the other members' bundles into the current directory. It deletes no \
-data. If it is interrupted, run it again.
+survivors and the backups, says what may be lost, and asks whether the members that it cannot reach are lost for good. \
+If they are alive, the ledger forks. It then starts this machine as the only member of a cluster with a new id, and \
+writes a keys file and the other members' bundles into the current directory. It deletes no data. If it is \
+interrupted, run it again: a repeated command never begins another recovery.
 
 Examples:
   bankctl cluster recover n2=10.0.0.12 n3=10.0.0.13 --dry-run --backup offsite
   bankctl cluster recover n2=10.0.0.12 n3=10.0.0.13
+  bankctl cluster recover n2=10.0.0.12 n3=10.0.0.13 --lost n2,n3    # in a script
   bankctl cluster recover n2=10.0.0.12 n3=10.0.0.13 --from-backup backup --keys keys.txt")]
 pub struct RecoverArgs {
     /// The other members of the new cluster, and their machines. Name this machine too only to choose its relay's
@@ -66,11 +70,19 @@ pub struct RecoverArgs {
     /// Print the comparison and the plan, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask. A script must pass this.
+    /// Do not ask: these members are lost for good. It must name exactly the members that cannot be reached. A script
+    /// must pass this.
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    lost: Option<Vec<String>>,
+    /// Do not ask. This is enough only if every member answers.
     #[arg(long)]
     yes: bool,
-    /// Do not ask, and proceed although the old cluster has a leader, this member is fenced, or another source has
-    /// more blocks. This can fork the ledger or lose payments.
+    /// Replace the cluster with this id, which an earlier recovery on this machine has made. The first 8 digits are
+    /// enough.
+    #[arg(long, value_name = "CLUSTER", value_parser = repeat::parse_id)]
+    again: Option<String>,
+    /// Do not ask, and proceed although the old cluster has a leader, this member is fenced or removed, or another
+    /// source has more blocks. This can fork the ledger or lose payments. It replaces neither --lost nor --again.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -88,6 +100,9 @@ impl RecoverArgs {
             if let Some(path) = path {
                 command += &format!(" {option} {}", shell_path(path));
             }
+        }
+        if let Some(id) = &self.again {
+            command += &format!(" --again {id}");
         }
         command
     }
@@ -108,7 +123,7 @@ pub async fn run(context: &Context, args: &RecoverArgs) -> Result<(), Failure> {
         state = node.look().await;
     }
     let mut journal = match earlier {
-        Some(mut journal) if journal.is_founded(&state) => {
+        Some(mut journal) if journal.can_be_finished(&state) => {
             journal.check_source(args.from_backup.as_deref(), &node.unit)?;
             // The operator may have corrected an address.
             if !args.members.is_empty() {
@@ -140,9 +155,14 @@ async fn begin(
     lock: &File,
 ) -> Result<Option<Journal>, Failure> {
     let origin = if args.from_backup.is_some() { Origin::Backup } else { Origin::Member };
+    founding::check_not_restored(earlier.as_ref(), node, &state)?;
+    let earlier_cluster = repeat::earlier_cluster(earlier.as_ref(), LastRecovery::read()?, &state);
+    let repeated = repeat::unconfirmed(earlier_cluster.as_deref(), args.again.as_deref())?;
     let members = Members::of(&args.members, node, origin).await?;
     let comparison = sources::gather(args, node, &state, earlier.as_ref()).await?;
-    let refusal = comparison.objection().map(|objection| report::refusal(&objection, &comparison, node, &members));
+    let objections = comparison.objections(repeated);
+    let reasons: Vec<_> =
+        objections.iter().map(|objection| refusal::reason(objection, &comparison, node, &members)).collect();
     let mut warnings = comparison.warnings();
     warnings.extend(match origin {
         Origin::Member => founding::check_refound(node, &members)?,
@@ -150,45 +170,34 @@ async fn begin(
     });
 
     report::show_sources(context.out, &comparison);
-    match refusal {
-        Some(refusal) if args.force => warnings.push(format!("--force overrides this: {}", refusal.message)),
-        Some(refusal) => {
-            return Err(Failure { message: format!("nothing was changed: {}", refusal.message), ..refusal });
-        }
-        None => {}
+    let is_overridden = args.force && objections.iter().all(Objection::can_be_forced);
+    if !is_overridden && let Some(refusal) = refusal::of_all(&reasons) {
+        // A command with --force would not stop at the warnings either.
+        report::show_warnings(&warnings);
+        return Err(refusal);
     }
+    warnings.extend(reasons.iter().map(|reason| format!("--force overrides this: {}", reason.message)));
+    consent::check_lost(args.lost.as_deref(), &comparison.silent)?;
     members.check_files()?;
     report::show_plan(context.out, &comparison, &members, &warnings);
     if args.dry_run {
         report::print_dry_run(context.out, &comparison, &members, &warnings);
         return Ok(None);
     }
-    confirm(args)?;
+    consent::confirm(args, &comparison.silent)?;
     note("recovering. If this is interrupted, run the same command again");
 
     let mut journal = Journal::new(args, node, &comparison, &state)?;
     keys_files::save_old(node, &journal).await?;
+    // Both origins look for a leader once more. --force skips that only if the operator has accepted a fork.
+    let accepts_fork = objections.iter().any(Objection::is_about_a_fork);
     match origin {
-        Origin::Member => founding::refound(context.out, node, &mut journal, args.force).await?,
+        Origin::Member => founding::refound(context.out, node, &mut journal, accepts_fork).await?,
         Origin::Backup => {
             let bundle = founding::own_bundle(&members, earlier.as_ref(), args.lifetime)?;
-            founding::restore(context.out, args, &comparison.place, node, &bundle, &mut journal, lock).await?;
+            let to_stop = accepts_fork.then_some(node);
+            founding::restore(context.out, args, &comparison.place, to_stop, &bundle, &mut journal, lock).await?;
         }
     }
     Ok(Some(journal))
-}
-
-/// Unlike most questions, this one stops a script too, because the answer cannot be taken back.
-fn confirm(args: &RecoverArgs) -> Result<(), Failure> {
-    if args.yes || args.force {
-        return Ok(());
-    }
-    if !prompt::can_ask() {
-        let message = "nothing was changed, because there is no terminal to ask on";
-        return Err(Failure::new(FailKind::NotExecuted, "not_confirmed", message).hint("to proceed, add --yes"));
-    }
-    if prompt::is_declined("Recover now?", false) {
-        return Err(prompt::cancelled());
-    }
-    Ok(())
 }

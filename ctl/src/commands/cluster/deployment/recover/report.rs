@@ -1,4 +1,4 @@
-//! What `cluster recover` tells the operator: the comparison, the plan, a refusal, and the steps that remain.
+//! What `cluster recover` tells the operator: the comparison, the plan, and the steps that remain.
 
 use std::path::{Path, PathBuf};
 
@@ -7,16 +7,14 @@ use raftbank_client::{NodeClient, when};
 use raftbank_frontend::words::listed;
 use serde_json::{Value, json};
 
-use super::comparison::{Comparison, Condition, Objection, Origin, Place, Source};
+use super::comparison::{Comparison, Condition, Origin, Place, Source};
 use super::journal::Journal;
 use super::keys_files;
-use super::local_node::LocalNode;
-use super::members::{self, Members};
+use super::members::Members;
 use crate::commands::cluster::deployment::address::Placement;
 use crate::commands::cluster::deployment::bundle::Bundle;
 use crate::commands::cluster::deployment::copy;
 use crate::commands::cluster::restore::shell_path;
-use crate::failure::Failure;
 use crate::output::fit;
 use crate::output::{Out, note, table};
 
@@ -81,104 +79,6 @@ pub fn show_sources(out: Out, comparison: &Comparison) {
     out.tell(&format!("\n{}\n", table([">HEIGHT", "LAST BLOCK", "STATE", "SOURCE"], rows)));
 }
 
-/// The message gives only the reason, so that `--force` can repeat it as a warning.
-pub fn refusal(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNode, members: &Members) -> Failure {
-    match objection {
-        Objection::Serving => {
-            Failure::usage("has_leader", format!("{} is serving as the only voter, so it needs no recovery", node.name))
-                .hint("if an earlier recovery has written bundles, install them. To add a member: bankctl cluster add")
-                .then(format!("to replace this ledger, first run: systemctl stop {}", node.unit))
-        }
-        Objection::Outdated(source) => {
-            let message = format!(
-                "{} belongs to another cluster, and has more and later blocks than {}",
-                source.place.name(),
-                comparison.place.name()
-            );
-            let mut next = use_instead(&source.place, node, members);
-            next[0].insert_str(0, "if that cluster has replaced the chosen one, ");
-            next.push("only if the chosen cluster was production last, add --force".to_owned());
-            Failure { next, ..Failure::usage("source_behind", message) }
-        }
-        Objection::Leader(evidence) => {
-            let message = format!("the old cluster has a leader ({evidence}), so a new cluster would fork the ledger");
-            let instead = if comparison.others.iter().any(|source| source.condition == Condition::Forked) {
-                "this member may have payments that the others lack: follow runbook.md, Forked ledger"
-            } else {
-                "to bring a broken member back, rebuild it instead (membership.md, Rebuild a member)"
-            };
-            Failure::usage("has_leader", message)
-                .hint(instead)
-                .then("to replace a cluster that works, first stop all its nodes: systemctl stop raftbankd")
-        }
-        Objection::Successor(relay) => {
-            let message = format!(
-                "the relay at {relay} serves another cluster, so this ledger has probably been recovered there already"
-            );
-            Failure::usage("already_recovered", message)
-                .hint(format!(
-                    "check with bankctl status on that machine, and add this machine there: bankctl cluster add {}=ADDRESS",
-                    node.name
-                ))
-                .then("if that cluster is older than this one, stop its relay, and repeat this command")
-        }
-        Objection::OtherVersion(relay) => {
-            let message = format!(
-                "the relay at {relay}, or a node that connects to it, runs another release, so the old cluster may have \
-                 a leader that this machine cannot hear"
-            );
-            Failure::usage("other_version", message)
-                .hint("install the same release on every machine (installation.md, Upgrade), then run bankctl status")
-        }
-        Objection::Fenced => {
-            let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name);
-            Failure::usage("member_fenced", message).hint(
-                "run this command on a member that is not fenced, or recover from a backup with --from-backup DIR",
-            )
-        }
-        Objection::Behind(source) => {
-            let height = source.height();
-            let message = format!(
-                "{} has newer blocks than {}: it ends at block {height}, not {}",
-                source.place.name(),
-                comparison.place.name(),
-                comparison.end.height
-            );
-            Failure { next: use_instead(&source.place, node, members), ..Failure::usage("source_behind", message) }
-        }
-    }
-}
-
-/// The steps that recover from another source, with the same machines.
-fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String> {
-    let here = members::command(node.instance(), &members.others);
-    match place {
-        Place::Own(_) => vec![format!("recover from this machine's data instead: {here}")],
-        Place::SetAside(_) => vec![
-            "use a backup that is at least as long, or put that data back (backup.md, If a restore is interrupted)"
-                .to_owned(),
-        ],
-        Place::Backup { path } => vec![
-            format!("recover from that backup instead: {here} --from-backup {}", shell_path(path)),
-            "add --keys FILE with your saved keys file, which shows that the backup was not forged".to_owned(),
-        ],
-        Place::Peer(name) => {
-            let mut others = members.others.clone();
-            others.retain(|other| other.name.as_str() != name);
-            // This machine becomes one of the other members there.
-            if let Ok(own) = members.own_placement()
-                && !members.others.is_empty()
-            {
-                others.insert(0, own);
-            }
-            match node.instance() {
-                Some(_) => vec![format!("recover from {name} instead: {}", members::command(Some(name), &others))],
-                None => vec![format!("run on the machine of {name} instead: {}", members::command(None, &others))],
-            }
-        }
-    }
-}
-
 pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
     let own = &members.own_name;
     let mut lines = vec![
@@ -186,16 +86,22 @@ pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings:
         format!("It keeps the ledger up to {}.", block(comparison.end.height, comparison.end.time_ms)),
         "Any later payment or token revocation is lost, even if it was acknowledged.".to_owned(),
     ];
-    let unreachable = comparison.unreachable();
-    if !unreachable.is_empty() {
-        lines.push(format!(
-            "Such a payment may be on {}. If you can start a member, do that instead.",
-            listed(&unreachable)
-        ));
-    }
     lines.push("First take the old cluster's machines out of the load balancer.\nThe plan:".to_owned());
     lines.extend(plan(comparison, members).iter().map(|step| format!("  - {step}")));
     out.tell(&wrap(&lines.join("\n")));
+    show_warnings(warnings);
+    // It comes last, because the question is about it.
+    if !comparison.silent.is_empty() {
+        note(&wrap(&format!(
+            "\nThis machine cannot reach {}. A member that is only down or cut off may have later payments, so bring \
+             it back instead if you can. If unreachable members are alive, the ledger forks: both clusters accept payments, \
+             and the same money can be spent twice.",
+            listed(&comparison.silent)
+        )));
+    }
+}
+
+pub fn show_warnings(warnings: &[String]) {
     for warning in warnings {
         note(&wrap(&format!("warning: {warning}")));
     }
@@ -245,7 +151,7 @@ pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warni
     let object = json!({
         "dry_run": true, "id": members.own_name, "previous_cluster_id": hex::encode(comparison.cluster_id),
         "height": comparison.end.height, "time_ms": comparison.end.time_ms, "sources": sources,
-        "plan": plan(comparison, members), "warnings": warnings,
+        "unreachable": comparison.silent, "plan": plan(comparison, members), "warnings": warnings,
     });
     out.result(object, || "dry run: nothing was changed".to_owned());
 }

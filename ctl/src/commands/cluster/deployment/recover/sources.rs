@@ -23,7 +23,7 @@ pub async fn gather(
     earlier: Option<&Journal>,
 ) -> Result<Comparison, Failure> {
     let mut others = Vec::new();
-    let mut old_cluster = OldCluster::Unknown;
+    let mut old_cluster = vec![OldCluster::Unknown];
     if let NodeState::Known(report) = state {
         others = peers(node, report).await?;
         old_cluster = old_cluster_in(report);
@@ -43,7 +43,13 @@ pub async fn gather(
     };
     match chosen {
         Some(Source { place, condition, cluster_id: Some(cluster_id), end: Some(end) }) => {
-            Ok(Comparison { place, is_fenced: condition == Condition::Fenced, cluster_id, end, others, old_cluster })
+            let silent = match (&place, earlier.and_then(|journal| journal.silent_members(state, cluster_id))) {
+                (Place::Backup { .. }, Some(silent)) => silent,
+                (Place::Backup { path }, None) => silent(&node.name, state, cluster_id, backups::voters(path)?),
+                _ => silent(&node.name, state, cluster_id, Vec::new()),
+            };
+            let is_fenced = condition == Condition::Fenced;
+            Ok(Comparison { place, is_fenced, cluster_id, end, others, old_cluster, silent })
         }
         Some(Source { condition: Condition::Unreadable(why), .. }) => {
             Err(Failure::usage("no_survivor", why).hint(format!("if that cannot be fixed, {USE_ANOTHER}")))
@@ -63,31 +69,46 @@ fn no_ledger(node: &LocalNode) -> Failure {
     }
 }
 
-fn old_cluster_in(report: &SurvivorReport) -> OldCluster {
-    let relay_with = |problem: RelayProblem| {
-        let mut relays = report.refusals.iter();
-        let found = relays.find(|relay| relay.refused.as_deref().and_then(RelayProblem::of) == Some(problem));
-        found.map(|relay| relay.address.clone())
-    };
-    if report.leader.is_some() && report.is_sole_voter {
-        OldCluster::IsLedFromHere
-    } else if let Some(evidence) = &report.leader {
-        OldCluster::HasLeader(evidence.clone())
-    } else if let Some(relay) = relay_with(RelayProblem::OtherCluster) {
-        OldCluster::HasSuccessor(relay)
-    } else if let Some(relay) = relay_with(RelayProblem::OtherVersion) {
-        OldCluster::HasOtherVersion(relay)
-    } else if let Some(relay) = relay_with(RelayProblem::WrongSecret) {
-        OldCluster::MayHaveSuccessor(relay)
-    } else if !report.is_member || is_delisted(&report.refusals) {
-        OldCluster::HasRemovedMember
-    } else if report.has_quorum {
-        OldCluster::HasQuorum
-    } else if !report.has_relay {
-        OldCluster::IsOutOfReach
-    } else {
-        OldCluster::NoLeaderHeard
+/// The members that do not answer. `voters` are those of the chosen backup, which count unless this machine's member
+/// belongs to the same cluster, and so knows better.
+fn silent(own_name: &str, state: &NodeState, cluster_id: [u8; 32], mut voters: Vec<String>) -> Vec<String> {
+    match state {
+        NodeState::Known(report) => {
+            if report.cluster_id == cluster_id {
+                voters.clear();
+            }
+            voters.retain(|name| name != own_name && report.peers.iter().all(|peer| peer.name != *name));
+            voters.extend(report.peers.iter().filter(|peer| !peer.is_reachable).map(|peer| peer.name.clone()));
+        }
+        NodeState::Unreadable(_) => voters.retain(|name| name != own_name),
+        // A blank machine has a name in its configuration too, but the member with that name may run elsewhere.
+        NodeState::NoData | NodeState::HalfRefounded => {}
     }
+    voters.sort();
+    voters
+}
+
+fn old_cluster_in(report: &SurvivorReport) -> Vec<OldCluster> {
+    let mut facts = Vec::new();
+    match &report.leader {
+        Some(_) if report.is_sole_voter => facts.push(OldCluster::IsLedFromHere),
+        Some(evidence) => facts.push(OldCluster::HasLeader(evidence.clone())),
+        None if report.has_quorum => facts.push(OldCluster::HasQuorum),
+        None if !report.has_relay => facts.push(OldCluster::IsOutOfReach),
+        None => {}
+    }
+    for relay in &report.refusals {
+        match relay.refused.as_deref().and_then(RelayProblem::of) {
+            Some(RelayProblem::OtherCluster) => facts.push(OldCluster::HasSuccessor(relay.address.clone())),
+            Some(RelayProblem::WrongSecret) => facts.push(OldCluster::MayHaveSuccessor(relay.address.clone())),
+            Some(RelayProblem::OtherVersion) => facts.push(OldCluster::HasOtherVersion(relay.address.clone())),
+            Some(RelayProblem::StaleMembers) | None => {}
+        }
+    }
+    if !report.is_member || is_delisted(&report.refusals) {
+        facts.push(OldCluster::HasRemovedMember);
+    }
+    facts
 }
 
 /// The members that this one hears. Those on the same machine can be read although they are stopped.
@@ -129,6 +150,7 @@ fn member(place: Place, node: &LocalNode, state: &NodeState) -> Option<Source> {
 #[cfg(test)]
 mod tests {
     use raftbank_api::RelayConnection;
+    use raftbank_api::survivor::PeerLog;
     use raftbank_wire::admission::other_version;
 
     use super::*;
@@ -139,6 +161,43 @@ mod tests {
         let refused = Some(other_version("the relay", 1));
         let refusals = vec![RelayConnection { address: address.clone(), connected: false, refused }];
         let report = SurvivorReport { is_member: true, has_relay: true, refusals, ..SurvivorReport::default() };
-        assert_eq!(old_cluster_in(&report), OldCluster::HasOtherVersion(address));
+        assert_eq!(old_cluster_in(&report), [OldCluster::HasOtherVersion(address)]);
+    }
+
+    #[test]
+    fn members_that_do_not_answer_are_named_also_without_a_survivor() {
+        let peer = |name: &str, is_reachable| PeerLog { name: name.to_owned(), is_reachable, ..PeerLog::default() };
+        let peers = vec![peer("n2", true), peer("n4", false)];
+        let survivor = NodeState::Known(SurvivorReport { cluster_id: [1; 32], peers, ..SurvivorReport::default() });
+        let of_backup =
+            |state, cluster| silent("n1", state, [cluster; 32], ["n1", "n2", "n3"].map(String::from).into());
+
+        assert_eq!(of_backup(&survivor, 1), ["n4"], "n4 has replaced n3 since the backup");
+        assert_eq!(of_backup(&survivor, 2), ["n3", "n4"], "either cluster may be running");
+        assert_eq!(of_backup(&NodeState::NoData, 1), ["n1", "n2", "n3"]);
+        let unreadable = NodeState::Unreadable("corrupt".to_owned());
+        assert_eq!(of_backup(&unreadable, 1), ["n2", "n3"]);
+    }
+
+    #[test]
+    fn leader_does_not_hide_what_the_relays_say() {
+        let refusal = |address: &str, problem: RelayProblem| RelayConnection {
+            address: address.to_owned(),
+            connected: false,
+            refused: Some(problem.message("why")),
+        };
+        let report = SurvivorReport {
+            leader: Some("n2 leads it".to_owned()),
+            is_member: false,
+            refusals: vec![refusal("a:1", RelayProblem::OtherCluster), refusal("b:1", RelayProblem::WrongSecret)],
+            ..SurvivorReport::default()
+        };
+        let expected = [
+            OldCluster::HasLeader("n2 leads it".to_owned()),
+            OldCluster::HasSuccessor("a:1".to_owned()),
+            OldCluster::MayHaveSuccessor("b:1".to_owned()),
+            OldCluster::HasRemovedMember,
+        ];
+        assert_eq!(old_cluster_in(&report), expected);
     }
 }
