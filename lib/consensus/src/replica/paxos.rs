@@ -29,7 +29,6 @@ impl Replica {
     /// Returns whether a voter's log is more recent than this node's, and if so starts fetching it.
     pub(super) fn fetch_if_behind(&mut self) -> bool {
         let own = self.log.end();
-        let timeout = self.fetch_timeout();
         let RoleState::Candidate(election) = &mut self.state else { return false };
         let asked = election.fetching.as_ref().map(|fetching| fetching.from);
         let best = rules::log_to_adopt(&election.granted, asked);
@@ -39,14 +38,22 @@ impl Replica {
             return false;
         };
         if asked != Some(from) {
-            election.fetching = Some(Fetching { from, after: own, until: self.now + timeout });
+            election.fetching = Some(Fetching { from, after: own, until: self.now });
+            self.fetch_advanced();
             self.eager(from, Body::Fetch(own));
         }
         true
     }
 
-    fn fetch_timeout(&self) -> u64 {
-        u64::from(self.timers.election_ticks_min.div_ceil(2)) + u64::from(self.round_trip.ticks())
+    /// Restarts the timeouts, because each step of a fetch takes a round trip of its own.
+    fn fetch_advanced(&mut self) {
+        self.reset_election_timer();
+        let timeout = u64::from(self.timers.election_ticks_min.div_ceil(2)) + u64::from(self.round_trip.ticks());
+        if let RoleState::Candidate(election) = &mut self.state
+            && let Some(fetching) = &mut election.fetching
+        {
+            fetching.until = self.now + timeout;
+        }
     }
 
     /// Retries the request after a heartbeat interval, or gives up on the voter.
@@ -115,6 +122,7 @@ impl Replica {
         if reported == asked && !append.records.is_empty() {
             self.adopt(from, append);
         } else if reported < asked && append.records.is_empty() {
+            self.fetch_advanced();
             self.fetch(from, self.log.last_not_above(reported.last_index, reported.last_term));
         }
     }
@@ -142,13 +150,7 @@ impl Replica {
         if commit.min(end) > self.log.commit() {
             self.commit_to(commit.min(end));
         }
-        self.reset_election_timer();
-        let until = self.now + self.fetch_timeout();
-        if let RoleState::Candidate(election) = &mut self.state
-            && let Some(fetching) = &mut election.fetching
-        {
-            fetching.until = until;
-        }
+        self.fetch_advanced();
         rules::continue_adoption(self, from, end);
     }
 }
