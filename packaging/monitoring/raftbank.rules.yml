@@ -465,5 +465,5 @@ groups:
         labels: { severity: info }
         annotations:
           summary: The nodes are running {{ $value }} different versions
-          description: This is normal during a rolling upgrade. Check whether one was left unfinished.
+          description: This is normal during an upgrade. Check whether one was left unfinished.
           runbook: docs/guide/alerts.md#raftbankversionsmixed
