@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use raftbank_api::relay_list::is_loopback;
 use raftbank_api::{FailKind, StatusReply};
 
-use super::RecoverArgs;
 use super::comparison::Place;
 use super::journal::Journal;
 use super::local_node::{LocalNode, NodeState};
 use super::members::Members;
+use super::{RecoverArgs, second_look};
 use crate::commands::cluster::deployment::bundle::{Bundle, Lifetime};
 use crate::commands::cluster::deployment::config::ETC;
 use crate::commands::cluster::deployment::install::{self, Restore, Stage};
@@ -46,31 +46,61 @@ pub fn check_refound(node: &LocalNode, members: &Members) -> Result<Vec<String>,
     Ok(warnings)
 }
 
-/// Stops the node and refounds it. Unless `force` is set, `raftbankd` looks for a leader once more, because the old
-/// machines may have booted while the operator was thinking.
-pub async fn refound(out: Out, node: &LocalNode, journal: &mut Journal, force: bool) -> Result<(), Failure> {
-    // A member that has found a leader meanwhile must not even be stopped.
-    if !force && let Ok(StatusReply { leader: Some(leader), .. }) = node.client().status().await {
-        let message = format!("nothing was changed, because the old cluster has a leader again: {leader}");
-        return Err(Failure::usage("has_leader", message).hint("check with bankctl status"));
+/// This machine's member of the old cluster, and what the operator has confirmed.
+pub struct OldMember<'a> {
+    pub node: &'a LocalNode,
+    /// `--force` has overridden the objection that another cluster may be running.
+    pub accepts_fork: bool,
+    /// The other members that must [still answer](second_look) once this one has stopped.
+    pub survivors: Vec<String>,
+}
+
+impl OldMember<'_> {
+    /// Stops the node, unless the old cluster has changed while the operator was thinking. Returns whether it was up.
+    async fn stop(&self, journal: &Journal) -> Result<bool, Failure> {
+        let node = self.node;
+        // A member that has found a leader meanwhile must not even be stopped.
+        if !self.accepts_fork
+            && let Ok(StatusReply { leader: Some(leader), .. }) = node.client().status().await
+        {
+            let message = format!("nothing was changed, because the old cluster has a leader again: {leader}");
+            return Err(Failure::usage("has_leader", message).hint("check with bankctl status"));
+        }
+        let was_up = systemd::is_up(&node.unit).await;
+        journal.write()?;
+        note(&format!("stopping {}", node.unit));
+        systemd::control(&["stop", &node.unit]).await?;
+        if let Err(refusal) = second_look::check(node, &self.survivors).await {
+            self.resume(was_up).await?;
+            return Err(refusal);
+        }
+        Ok(was_up)
     }
-    let was_up = systemd::is_up(&node.unit).await;
-    journal.write()?;
-    note(&format!("stopping {}", node.unit));
-    systemd::control(&["stop", &node.unit]).await?;
+
+    /// Follows a refusal, which has changed nothing. The old cluster may need this member.
+    async fn resume(&self, was_up: bool) -> Result<(), Failure> {
+        Journal::remove()?;
+        if was_up {
+            note(&format!("starting {} again, in the old cluster", self.node.unit));
+            systemd::control(&["start", "--no-block", &self.node.unit]).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Stops the node and refounds it. Unless a fork is accepted, `raftbankd` looks for a leader once more, because the old
+/// machines may have booted while the operator was thinking.
+pub async fn refound(out: Out, old: &OldMember<'_>, journal: &mut Journal) -> Result<(), Failure> {
+    let node = old.node;
+    let was_up = old.stop(journal).await?;
     note(&format!("making {} the only member of a new cluster", node.name));
-    match run_refound(out, node, force) {
+    match run_refound(out, node, old.accepts_fork) {
         Ok(old_data) => {
             journal.old_data = Some(old_data);
             journal.write()
         }
-        // A refusal has changed nothing, and the old cluster may need this member.
         Err(refusal) if refusal.kind == FailKind::Usage => {
-            Journal::remove()?;
-            if was_up {
-                note(&format!("starting {} again, in the old cluster", node.unit));
-                systemd::control(&["start", "--no-block", &node.unit]).await?;
-            }
+            old.resume(was_up).await?;
             Err(refusal)
         }
         Err(failure) => {
@@ -156,13 +186,12 @@ pub fn own_bundle(members: &Members, earlier: Option<&Journal>, lifetime: Lifeti
     new::restore_bundle(own, lifetime)
 }
 
-/// Sets any old member aside, restores the backup, and starts the node and its relay. `to_stop` is the old member, if
-/// it must go although it may have a leader.
+/// Sets any old member aside, restores the backup, and starts the node and its relay.
 pub async fn restore(
     out: Out,
     args: &RecoverArgs,
     backup: &Place,
-    to_stop: Option<&LocalNode>,
+    old: &OldMember<'_>,
     bundle: &Bundle,
     journal: &mut Journal,
     lock: &File,
@@ -171,15 +200,17 @@ pub async fn restore(
     let Place::Backup { path } = backup else { unreachable!("the origin is a backup") };
     let restore = Restore::for_recovery(path, &source, journal.command.clone())?;
     journal.bundle = Some(bundle.clone());
-    journal.write()?;
-    // Otherwise the installation asks the old node once more whether it has a leader.
-    if let Some(node) = to_stop {
-        systemd::control(&["stop", &node.unit]).await?;
-    }
+    let was_up = if old.accepts_fork || !old.survivors.is_empty() {
+        old.stop(journal).await?
+    } else {
+        // The installation asks the old node once more whether it has a leader, and then stops it.
+        journal.write()?;
+        false
+    };
     let installed = install::install_restored(out, bundle, Some(restore), args.from.as_deref(), lock).await;
     // After a refusal, there is nothing to finish.
     if installed.is_err() && install::stage(bundle)? == Stage::Unused {
-        Journal::remove()?;
+        old.resume(was_up).await?;
     }
     let restored = installed?;
     journal.old_data = restored.old_data;

@@ -15,6 +15,7 @@ mod members;
 mod refusal;
 mod repeat;
 mod report;
+mod second_look;
 mod sources;
 
 use std::fs::File;
@@ -23,6 +24,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use self::comparison::{Objection, Origin};
+use self::founding::OldMember;
 use self::journal::Journal;
 use self::local_node::{LocalNode, NodeState};
 use self::members::Members;
@@ -191,12 +193,13 @@ async fn begin(
     keys_files::save_old(node, &journal).await?;
     // Both origins look for a leader once more. --force skips that only if the operator has accepted a fork.
     let accepts_fork = objections.iter().any(Objection::is_about_a_fork);
+    let survivors = if accepts_fork { Vec::new() } else { second_look::survivors(&state) };
+    let old = OldMember { node, accepts_fork, survivors };
     match origin {
-        Origin::Member => founding::refound(context.out, node, &mut journal, accepts_fork).await?,
+        Origin::Member => founding::refound(context.out, &old, &mut journal).await?,
         Origin::Backup => {
             let bundle = founding::own_bundle(&members, earlier.as_ref(), args.lifetime)?;
-            let to_stop = accepts_fork.then_some(node);
-            founding::restore(context.out, args, &comparison.place, to_stop, &bundle, &mut journal, lock).await?;
+            founding::restore(context.out, args, &comparison.place, &old, &bundle, &mut journal, lock).await?;
         }
     }
     Ok(Some(journal))
