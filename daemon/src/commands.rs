@@ -204,9 +204,12 @@ fn print_result(result: impl Display) -> Result<u8, Failure> {
 fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<(), Failure> {
     let dir = config.node.data_dir.display();
     let node = &config.node.id;
+    // After a recovery, the cluster id is no longer the hash of block 0.
+    let cluster =
+        data_dir::joined(config)?.map_or(genesis.cluster_id, |join| join.members.identity(genesis.cluster_id));
     output::line(format_args!(
-        "Created the data directory {dir} for node {node} of \"{}\", cluster {}",
-        genesis.name, genesis.cluster_id
+        "Created the data directory {dir} for node {node} of \"{}\", cluster {cluster}",
+        genesis.name
     ))?;
     Ok(())
 }

@@ -231,9 +231,9 @@ fn explain(error: ApiError, change: &MemberChange) -> Failure {
             let failure = Failure::new(FailKind::NotExecuted, &error.code, error.message);
             failure.hint("check it with bankctl status, and rerun this command")
         }
-        codes::NO_MAJORITY_LEFT if is_promotion => Failure::from(error).hint("bring those members back first"),
+        codes::NO_MAJORITY_LEFT if is_promotion => Failure::from(error).hint("get those members working first"),
         codes::NO_MAJORITY_LEFT => Failure::from(error).hint(
-            "bring those members back first. --force skips this check, but if they never return, only \
+            "get those members working first. --force skips this check, but if they never return, only \
              bankctl cluster recover repairs the cluster",
         ),
         // Forcing a key on a running member that lacks it is never the remedy.

@@ -59,8 +59,8 @@ fn split(relay: &OldRelay, voters: &[String]) -> Finding {
         voters.join(", "),
         relay.address
     );
-    let remedy = "unless this cluster is only a drill, run systemctl stop raftbankd on each machine where bankctl status \
-                  shows the old cluster id. Keep their data, which may have payments that this ledger lacks \
+    let remedy = "decide which cluster is production. Then run systemctl stop raftbankd on each machine where bankctl \
+                  status shows the other cluster's id. Keep their data, which may have payments that production lacks \
                   (runbook.md, If the old machines return)";
     Finding::problem(SPLIT, message, remedy)
 }

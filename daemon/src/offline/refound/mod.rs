@@ -159,6 +159,8 @@ fn summary(config: &Config, height: u64, identity: Hash, caller: Caller) -> Resu
     Ok(format!(
         "forced a new cluster: {node} is its only member, at block {height}\nits new identity   {identity}\n\
          the old directory  {old}\n\n\
+         go on only if every other member is stopped or lost for good. If they are merely cut off, starting {node} \
+         forks the ledger: rebuild it instead (membership.md, Rebuild a member)\n\n\
          next: stop each surviving relay, delete the file `members` in its directory, and restart it. \
          Then start this node and add members with `bankctl cluster add`, which starts a relay here if none is left"
     ))

@@ -90,7 +90,7 @@ pub fn next_steps(config: &Config) -> Vec<String> {
         [
             "- never start a node of the old cluster again",
             "- on each of its relays that you keep, delete the file `members` in the data directory and restart it",
-            "- once this node runs, add members with `bankctl cluster add`",
+            "- once this node runs, add members with `bankctl cluster add`, or by hand with `bankctl member add`",
             "- check that raftbank-backup.timer is enabled; it begins a new backup beside the old one",
         ]
         .map(str::to_owned),

@@ -70,7 +70,7 @@ fn same_genesis(diagnosis: &Diagnosis, configured: Option<&str>) -> Option<Findi
     let running = hex::encode(diagnosis.cluster_id);
     let configured = configured?;
     Some(if running == configured {
-        Finding::ok("cluster.genesis", format!("the node belongs to the configured cluster, {}…", &running[..16]))
+        Finding::ok("cluster.genesis", "the node's chain begins with the configured genesis block")
     } else {
         let message =
             format!("the node belongs to cluster {running}, but the genesis file defines cluster {configured}");

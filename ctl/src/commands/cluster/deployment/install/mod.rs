@@ -346,7 +346,11 @@ async fn initialize(
 pub async fn lock() -> Result<File, Failure> {
     let dir = File::open(ETC).map_err(|error| files::unreadable(Path::new(ETC), &error))?;
     let deadline = Instant::now() + LOCK_WAIT;
-    while flock(&dir, FlockOperation::NonBlockingLockExclusive).is_err() {
+    let is_taken = || flock(&dir, FlockOperation::NonBlockingLockExclusive).is_err();
+    if is_taken() {
+        note("waiting for another bankctl cluster install or recover on this machine");
+    }
+    while is_taken() {
         if Instant::now() >= deadline {
             return Err(Failure::usage("busy", "another bankctl cluster install or recover is running here"));
         }

@@ -133,7 +133,10 @@ fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, old_data: Option<&P
         next.push(format!("delete the original of {}.bundle, and any other copy", bundle.node));
     }
     if let Some(dir) = old_data {
-        next.push(format!("once you no longer need the old data as evidence: rm -r {}", shell_path(dir)));
+        next.push(format!(
+            "the old data may have payments that this ledger lacks. Once you have ruled that out: rm -r {}",
+            shell_path(dir)
+        ));
     }
     if plans[0].is_restored() {
         next.extend(AFTER_RESTORE.map(str::to_owned));

@@ -18,7 +18,7 @@ pub fn check_lost(lost: Option<&[String]>, silent: &[String]) -> Result<(), Fail
         faults.push(if name.is_empty() {
             "has an empty name".to_owned()
         } else {
-            format!("names {name}, which answers, is this machine's member, or is no member")
+            format!("names {name}, which is not one of the unreachable members")
         });
     }
     let omitted: Vec<_> = silent.iter().filter(|name| !lost.contains(name)).cloned().collect();

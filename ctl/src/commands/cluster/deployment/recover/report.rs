@@ -263,7 +263,7 @@ pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
     }
     out.result(object, || {
         let mut lines = vec![
-            format!("\n{} leads a new cluster, and takes payments.", status.node),
+            format!("\n{} leads a new cluster, and takes payments.", status.leader.as_ref().unwrap_or(&status.node)),
             format!("cluster    {cluster}"),
             format!("kept       up to {}", block(journal.height, journal.time_ms)),
             format!("keys file  {}", keys.display()),
