@@ -53,7 +53,7 @@ pays_and_backs_up() {
   on_machine 'systemctl start raftbank-backup || { journalctl -n 10 -o cat -u raftbank-backup; false; }' || return 1
   [ "$(ctl n1 backup verify /var/backups/raftbank --keys /root/bank/keys.txt | grep -o '"height":[0-9]*' | cut -d: -f2)" -ge "$height" ]
 }
-pays_over_http() { [[ $(pay n1 release "$1") == 20[01] ]]; }
+pays_over_http() { [[ $(pay n1 payer "$1") == 20[01] ]]; }
 # works_without NAME: and doctor names the unit that is down.
 works_without() {
   local status=0
