@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use raftbank_client::api::{Level, StatusReply};
+use raftbank_client::api::{Level, NodeRole, StatusReply};
 use raftbank_tests::cluster::{Cluster, Plan};
 
 use super::repairs::{reported, wait_for_status};
@@ -32,7 +32,7 @@ async fn every_member_reports_the_old_cluster_while_it_has_a_quorum() {
     fs::remove_file(cluster.file("relay").join("members")).unwrap();
     cluster.start_relay_at(0).await.unwrap();
     cluster.start_node(0).unwrap();
-    cluster.leader_among(&[0]).await.unwrap();
+    wait_for_status(&cluster, 0, |status| (status.role == NodeRole::Leader).then_some(())).await;
     cluster.ctl(0).json(&["cluster", "relays", &cluster.listen_at(0).to_string()]).unwrap();
     let joined = cluster.add_member(0).await.unwrap();
     assert_eq!(exit_code(&cluster, 0, &["status", "--check"]), 0);
@@ -40,7 +40,6 @@ async fn every_member_reports_the_old_cluster_while_it_has_a_quorum() {
     cluster.start_relay_at(1).await.unwrap();
     cluster.start_node(1).unwrap();
     cluster.start_node(2).unwrap();
-    cluster.leader_among(&[1, 2]).await.unwrap();
     for node in [0, joined] {
         let message = reported(&cluster, node, SPLIT, Level::Problem).await.message;
         for fact in [
