@@ -81,8 +81,8 @@ async fn healthy_cluster_passes_and_file_defects_are_found() {
     let own = ["config.", "data.", "socket.", "relay.", "cluster."];
     let is_expected = |finding: &Value| {
         let check = finding["check"].as_str().unwrap();
-        // No backup has been taken yet.
-        let expected = if check == "data.backup" { "note" } else { "ok" };
+        // No backup has been taken yet, and there is only one relay.
+        let expected = if ["data.backup", "cluster.tolerance"].contains(&check) { "note" } else { "ok" };
         finding["level"] == expected || !own.iter().any(|group| check.starts_with(group))
     };
     // On a busy machine, a member or the relay can be slow for a moment.

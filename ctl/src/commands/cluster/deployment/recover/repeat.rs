@@ -79,7 +79,7 @@ pub fn unconfirmed<'a>(earlier_cluster: Option<&'a str>, again: Option<&str>) ->
 /// Parses the value of `--again`.
 pub fn parse_id(text: &str) -> Result<String, String> {
     if !(SHORT_ID_DIGITS..=64).contains(&text.len()) || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err(format!("give a cluster id, or at least its first {SHORT_ID_DIGITS} hexadecimal digits"));
+        return Err(format!("expected a cluster id, or at least its first {SHORT_ID_DIGITS} hexadecimal digits"));
     }
     Ok(text.to_ascii_lowercase())
 }
