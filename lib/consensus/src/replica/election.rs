@@ -64,13 +64,7 @@ impl Replica {
 
     /// True while the election in which this node takes part may still succeed, so that another would only disrupt it.
     fn election_is_under_way(&self) -> bool {
-        self.awaits_disk() || self.is_within_timeout(self.vote_sent)
-    }
-
-    /// The wait for the election's result begins only now, because no message could leave before the sync.
-    pub(super) fn vote_synced(&mut self) {
-        self.vote_sent = Some(self.now);
-        self.reset_election_timer();
+        self.awaits_disk() || self.is_within_timeout(self.votes_due)
     }
 
     pub(super) fn election_timeout(&mut self) {

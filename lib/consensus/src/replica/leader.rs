@@ -67,6 +67,7 @@ impl Replica {
     pub(super) fn become_leader(&mut self) {
         assert!(self.role() == Role::Candidate, "only a candidate whose own vote is durable can become leader");
         assert!(self.hard_synced == self.hard, "only a candidate whose own vote is durable can become leader");
+        self.votes_due = None;
         let first_index = self.log.last_index() + 1;
         let peers = self.peers.iter().map(|id| (*id, Progress::new(first_index, self.now, self.round_trip))).collect();
         let mut leader = Leader {

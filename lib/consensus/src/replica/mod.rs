@@ -96,8 +96,8 @@ pub struct Replica {
     term_jump_due: u64,
     /// When a leader was last heard.
     leader_heard: Option<u64>,
-    /// When this node's latest vote became durable, and so could be sent.
-    vote_sent: Option<u64>,
+    /// When the votes in this node's latest election should all be durable, unless that election has produced a leader.
+    votes_due: Option<u64>,
     /// The last time that this node let a rival campaign first.
     deferral: Option<Deferral>,
     eligible: bool,
@@ -130,6 +130,7 @@ enum Delivery {
 #[derive(Debug)]
 struct Syncing {
     group: Group,
+    began: u64,
     last_index: Index,
     hard: HardState,
 }
@@ -178,7 +179,7 @@ impl Replica {
             election_due: 0,
             term_jump_due: 0,
             leader_heard: None,
-            vote_sent: None,
+            votes_due: None,
             deferral: None,
             eligible: true,
             disputed: None,
@@ -429,7 +430,7 @@ impl Replica {
         let syncing = self.syncing.pop_front().expect("a sync was reported, but no group is pending");
         assert_eq!(syncing.group, group, "groups must become durable in order");
         if syncing.hard != self.hard_synced && syncing.hard.vote.is_some() {
-            self.vote_synced();
+            self.vote_synced(self.now - syncing.began);
         }
         self.hard_synced = syncing.hard;
         // Truncation lowers a group's last index, possibly below that of an older group.
@@ -454,7 +455,8 @@ impl Replica {
         if !(self.out.writes.is_empty() && self.out.gated.is_empty()) {
             let group = self.next_group;
             self.next_group += 1;
-            self.syncing.push_back(Syncing { group, last_index: self.log.last_index(), hard: self.hard });
+            let (began, last_index) = (self.now, self.log.last_index());
+            self.syncing.push_back(Syncing { group, began, last_index, hard: self.hard });
             self.out.group = Some(group);
         }
         let now = (self.role(), self.leader(), self.hard.term);

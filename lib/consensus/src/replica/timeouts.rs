@@ -7,16 +7,22 @@
 //!   again with the next few fast samples. A lost message gives no sample, so a partition does not count as slowness.
 //! - *A pending sync.* Nobody can predict how long a sync will take, so no timeout covers one. A node that waits for its
 //!   disk during an election neither campaigns nor grants pre-votes. If a quorum needs that node, the election therefore
-//!   waits for it; otherwise the others go ahead.
+//!   waits for it; otherwise the others go ahead. Once its vote is durable, a node gives the other voters' disks as
+//!   long as its own has taken. The first voters to finish would otherwise help a rival to depose their candidate.
 
 use rand_chacha::rand_core::Rng;
 
 use super::{Replica, RoleState, rules};
 use crate::Timers;
 
-/// The longest round trip that counts, in configured maximum election timeouts. It bounds the failover time after a
-/// paused process or a faulty leader has produced an absurd sample.
-const ROUND_TRIP_ELECTIONS_MAX: u32 = 10;
+/// The longest round trip or sync that counts, in configured maximum election timeouts. It bounds the failover time
+/// after a paused process or a faulty leader has produced an absurd sample.
+const SAMPLE_ELECTIONS_MAX: u32 = 10;
+
+fn bounded(sample_ticks: u64, timers: Timers) -> u32 {
+    let ticks_max = timers.election_ticks_max.saturating_mul(SAMPLE_ELECTIONS_MAX);
+    u32::try_from(sample_ticks).unwrap_or(u32::MAX).min(ticks_max)
+}
 
 /// An estimate of the slowest recent round trips. It rises at once, and falls by a quarter of the gap with each sample.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,8 +33,7 @@ pub(super) struct RoundTrip {
 impl RoundTrip {
     /// A single sample, or an estimate that another node has made.
     pub fn new(ticks: u64, timers: Timers) -> Self {
-        let ticks_max = timers.election_ticks_max.saturating_mul(ROUND_TRIP_ELECTIONS_MAX);
-        Self { ticks: u32::try_from(ticks).unwrap_or(u32::MAX).min(ticks_max) }
+        Self { ticks: bounded(ticks, timers) }
     }
 
     pub fn ticks(self) -> u32 {
@@ -69,9 +74,17 @@ impl Replica {
         rules::election_awaits_disk(self.hard_synced == self.hard, is_candidate, is_log_durable)
     }
 
-    /// True within the minimum election timeout after a tick.
+    /// The wait for the election's result begins only now, because no message could leave before the sync.
+    pub(super) fn vote_synced(&mut self, sync_ticks: u64) {
+        if self.leader().is_none() {
+            self.votes_due = Some(self.now + u64::from(bounded(sync_ticks, self.timers)));
+        }
+        self.reset_election_timer();
+    }
+
+    /// True until the minimum election timeout after a tick.
     pub(super) fn is_within_timeout(&self, then: Option<u64>) -> bool {
-        then.is_some_and(|then| self.now - then < u64::from(self.election_timers().election_ticks_min))
+        then.is_some_and(|then| self.now < then + u64::from(self.election_timers().election_ticks_min))
     }
 
     pub(super) fn reset_election_timer(&mut self) {
@@ -82,7 +95,7 @@ impl Replica {
             let spread = u64::from(election_ticks_max - election_ticks_min) + 1;
             u64::from(election_ticks_min) + self.rng.next_u64() % spread
         };
-        self.election_due = self.now + ticks;
+        self.election_due = self.now.max(self.votes_due.unwrap_or(0)) + ticks;
     }
 }
 
