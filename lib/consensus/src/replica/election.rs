@@ -10,7 +10,7 @@
 //!    so two candidates cannot both win, even if voters crash in between.
 //!
 //! If the votes are split, the timeouts run out at different moments, and the first node to try again usually wins. On
-//! slow links most pre-votes overlap, so a node that meets a rival in its pre-vote lets the better one go first. A
+//! slow links most pre-votes overlap, so a node that has granted one to a better rival lets that rival go first. A
 //! candidate whose timeout has run out still accepts late votes, until its next pre-vote succeeds. `timeouts.rs` says
 //! how the timeouts adapt.
 //!
@@ -43,12 +43,13 @@ pub(super) struct Election {
     earlier_votes: Option<BTreeMap<NodeId, LogEnd>>,
 }
 
-/// A pause in this node's pre-votes, during which a rival can win. There is at most one in a term, because the rival
-/// may be unable to win.
+/// A pause before this node's campaign, during which a rival can win. There is at most one until the term changes or a
+/// leader is heard, because the rival may be unable to win.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deferral {
     term: Term,
-    until: u64,
+    /// `None` until this node could campaign. Both rivals may wait a long time for a voter's disk.
+    until: Option<u64>,
 }
 
 impl Replica {
@@ -164,14 +165,21 @@ impl Replica {
         let term = self.hard.term;
         let is_better = (end, Reverse(rival)) > (self.log.end(), Reverse(self.id));
         let has_deferred = self.deferral.is_some_and(|deferral| deferral.term == term);
-        if matches!(self.state, RoleState::PreCandidate(_)) && is_better && !has_deferred {
-            let until = self.now + u64::from(self.election_timers().election_ticks_max);
-            self.deferral = Some(Deferral { term, until });
+        if is_better && !has_deferred {
+            self.deferral = Some(Deferral { term, until: None });
         }
     }
 
-    fn is_deferring(&self) -> bool {
-        self.deferral.is_some_and(|deferral| deferral.term == self.hard.term && self.now < deferral.until)
+    /// Campaigns after a successful pre-vote, unless it is a rival's turn.
+    fn campaign_in_turn(&mut self, last_voter: NodeId) {
+        let pause_end = self.now + u64::from(self.election_timers().election_ticks_max);
+        let deferral = self.deferral.as_mut().filter(|deferral| deferral.term == self.hard.term);
+        if deferral.is_none_or(|deferral| *deferral.until.get_or_insert(pause_end) <= self.now) {
+            self.campaign(false);
+        } else if let RoleState::PreCandidate(election) = &mut self.state {
+            // The voter is asked again, and may have voted for the rival by then.
+            election.granted.remove(&last_voter);
+        }
     }
 
     /// Takes a round-trip sample from the reply to a pre-vote that was sent at this tick.
@@ -183,9 +191,6 @@ impl Replica {
     }
 
     pub(super) fn handle_pre_vote_reply(&mut self, from: NodeId, term: Term, asked: Term, granted: bool) {
-        if granted && self.is_deferring() {
-            return; // the request is repeated
-        }
         let RoleState::PreCandidate(election) = &mut self.state else { return };
         // A late reply to an earlier pre-vote says nothing about this one.
         if asked != self.hard.term + 1 {
@@ -194,7 +199,7 @@ impl Replica {
         if granted {
             election.granted.insert(from, LogEnd::default());
             if self.configs.is_quorum(election.granted.keys(), true) {
-                self.campaign(false);
+                self.campaign_in_turn(from);
             }
         } else if term > self.hard.term {
             // This node missed elections. Retry for the term after the newest.

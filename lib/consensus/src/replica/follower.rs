@@ -74,6 +74,7 @@ impl Replica {
         // Even an append that does not fit the log shows that the leader is alive.
         self.leader_heard = Some(self.now);
         self.votes_due = None;
+        self.deferral = None;
         self.round_trip = RoundTrip::new(append.round_trip_ticks.into(), self.timers);
         self.reset_election_timer();
 
