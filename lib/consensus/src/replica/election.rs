@@ -151,7 +151,9 @@ impl Replica {
     }
 
     pub(super) fn handle_pre_vote(&mut self, from: NodeId, asked: Term, end: LogEnd, sent: u64) {
-        let electable = rules::is_electable(self.protocol, end, self.log.end());
+        // In Paxos, a member that has missed its removal would otherwise take the votes of one term after another.
+        let is_removed = !self.configs.current().voters.contains(&from) && end < self.log.end();
+        let electable = !is_removed && rules::is_electable(self.protocol, end, self.log.end());
         let granted = asked > self.hard.term && electable && !self.leader_is_alive() && !self.election_is_under_way();
         if granted {
             self.defer_to_better_rival(from, end);
