@@ -36,7 +36,6 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         | Mutant::ReplaysUndecided
         | Mutant::OlderTermAccepted
         | Mutant::FixedTimeout
-        | Mutant::TimeoutIgnoresDisk
         | Mutant::TransferVotesTwice => vec![ConsensusSim, ClusterSim],
         Mutant::AdoptsFirstLog
         | Mutant::AdoptsHalfALog
@@ -44,6 +43,7 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         | Mutant::OlderTermCommit
         | Mutant::StaleReplyVouches
         | Mutant::StaleTimeoutNow
+        | Mutant::TimeoutIgnoresDisk
         | Mutant::TermUnbounded => vec![SCRIPTS],
         Mutant::NoCheckQuorum | Mutant::NoPreVote | Mutant::FollowersOneBehind => vec![SCENES],
         Mutant::RelayEditOutranks
