@@ -455,8 +455,8 @@ impl Replica {
         if !(self.out.writes.is_empty() && self.out.gated.is_empty()) {
             let group = self.next_group;
             self.next_group += 1;
-            let (began, last_index) = (self.now, self.log.last_index());
-            self.syncing.push_back(Syncing { group, began, last_index, hard: self.hard });
+            let last_index = self.log.last_index();
+            self.syncing.push_back(Syncing { group, began: self.now, last_index, hard: self.hard });
             self.out.group = Some(group);
         }
         let now = (self.role(), self.leader(), self.hard.term);
