@@ -50,6 +50,8 @@ impl World {
         }
         let caught_up = |id: &NodeId| self.server(*id).is_up() && self.applied(*id) + 2 >= self.applied(leader);
         let ready = before.learners.iter().copied().find(caught_up);
+        // The liveness check awaits every member, and empty ones can be added faster than tiny chunks fill them.
+        let has_room = self.servers.len() < SERVERS_MAX && (self.faults.is_some() || before.learners.is_empty());
         match (ready, self.kernel.rng.below(4)) {
             (Some(learner), 1..) if members.voters.len() < VOTERS_MAX => {
                 remove(&mut members, learner);
@@ -57,7 +59,7 @@ impl World {
                 members.voters.sort_unstable();
                 self.counts.promoted += 1;
             }
-            (None, 0) if self.servers.len() < SERVERS_MAX => members.learners.push(self.add_server()),
+            (None, 0) if has_room => members.learners.push(self.add_server()),
             (_, 1) if members.voters.len() > 1 => {
                 // Possibly the leader itself.
                 let removed = self.kernel.rng.pick(&before.voters);

@@ -1,6 +1,6 @@
 //! One run, from the first fault to convergence.
 
-use raftbank_consensus::{Index, NodeId};
+use raftbank_consensus::Index;
 use raftbank_ledger::Engine;
 
 use super::counts::Counts;
@@ -73,8 +73,6 @@ fn recover(world: &mut World) -> Result<(), Violation> {
     let reads = world.counts.reads;
     // The commit index when a write and a read had been served since the healing. Every node must reach it.
     let mut target: Option<Index> = None;
-    // An operator can add empty members faster than tiny chunks fill them.
-    let existing = world.ids();
     loop {
         world.run_for(20_000)?;
         let counts = world.counts;
@@ -82,9 +80,8 @@ fn recover(world: &mut World) -> Result<(), Violation> {
             target = Some(world.committed());
         }
         let members = world.members();
-        let is_awaited = |id: &&NodeId| existing.contains(id) && !world.server(**id).lost;
-        let present = members.voters.iter().chain(&members.learners).filter(is_awaited);
-        let applied = present.map(|node| world.applied(*node)).min().unwrap_or(world.committed());
+        let present = members.voters.iter().chain(&members.learners).filter(|id| !world.server(**id).lost);
+        let applied = present.map(|node| world.applied(*node)).min().unwrap_or(0);
         if target.is_some_and(|target| applied >= target) {
             world.counts.recovery_ms_max = (world.kernel.now_us - began) / 1_000;
             return Ok(());

@@ -8,7 +8,7 @@ use raftbank_consensus::{Index, NodeId, Term};
 use super::{LinkQuality, Rng, Simulation};
 use crate::rules::{Violation, violated};
 
-/// The bound on committing again while the cluster is slow, unless syncs and round trips take seconds.
+/// The bound on committing again while the cluster is slow, unless its syncs take seconds.
 const SLOW_FAILOVER_US_MAX: u64 = 20_000_000;
 /// The same on fast disks and links. An election takes at most 0.3 s; the rest covers split votes.
 const FAST_FAILOVER_US_MAX: u64 = 2_000_000;
@@ -36,10 +36,9 @@ impl Slowness {
         Self { sync_us, is_on_all: rng.chance(500), link_us }
     }
 
-    /// Two votes and two records each wait for a sync and a round trip. A sync may queue behind another, and split
-    /// votes repeat the election.
+    /// Two votes and two records each wait for a sync, and each of those may queue behind another.
     fn failover_us_max(self) -> u64 {
-        SLOW_FAILOVER_US_MAX.max(12 * (self.sync_us + 2 * self.link_us))
+        SLOW_FAILOVER_US_MAX.max(12 * self.sync_us)
     }
 }
 
