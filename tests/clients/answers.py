@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import closing
 from http.client import HTTPConnection
 from typing import Any
+from urllib.parse import unquote
 
 from harness import Harness, wait_for
 
@@ -50,6 +51,41 @@ class Answers(Harness):
 
         wait_for("an unknown outcome", stalls_in_time)
         self.assert_received(1)
+
+    def test_interim_responses_are_skipped(self) -> None:
+        proxy = self.through_proxy(self.cluster.url, timeout_s=20)
+        proxy.interim = [103, 102, 100]
+        self.assertIs(self.pay("a"), False)
+        self.assertEqual(proxy.writes, 1)
+        self.assertEqual(self.call("statement", self.payee), "1")
+        self.call("subscribe", self.payee, self.height)
+        self.assertEqual(self.call("next_event"), self.key("a"))
+
+    def test_poll_of_a_quiet_account_advances_its_cursor(self) -> None:
+        self.connect(self.cluster.url)
+        self.pay("a")
+        ids, first = self.call("poll", self.payee, None)
+        self.assertEqual(ids[-1], self.key("a"))
+        height = self.bankctl("open", self.key("other"))["height"]
+        ids, second = self.call("poll", self.payee, first)
+        self.assertEqual(ids, [])
+        self.assertGreaterEqual(int(second.partition("-")[0]), height)
+        self.pay("b")
+        self.assertEqual(self.call("poll", self.payee, second)[0], [self.key("b")])
+
+    def test_sweep_and_height(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        height = self.bankctl("transfer", "payer", self.payee, "5")["height"]
+        self.assertIsNone(self.call("sweep", self.key("a"), self.payee, "payer"))
+        self.assert_received(0)
+        self.assertEqual(self.call("balance_at", self.payee, height), "5")
+        self.assertEqual(unquote(proxy.paths[-1]).partition("?")[2], f"at=block:{height}")
+
+    def test_empty_filter_is_an_error(self) -> None:
+        proxy = self.through_proxy(self.cluster.url)
+        self.assertIn(self.call("holds_of", ""), [None, {"error": "WrongUsage", "id": None}])
+        self.assertEqual(proxy.paths, [])
+        self.assertEqual(self.call("holds_of", self.payee), 0)
 
     def test_event_of_100_kb(self) -> None:
         leg = {"from": "payer", "to": self.payee, "amount": "1", "memo": '"' * 160 + "€" * 32}
@@ -162,6 +198,7 @@ class Answers(Harness):
         self.assertNotIn(429, proxy.statuses)
 
     def test_callers_timeout_leaves_a_silent_gateway(self) -> None:
+        self.expect_own_cluster()
         silent = self.forwarder(None)
         self.connect(silent.url, self.cluster.url)
         self.call("pay_impatiently", self.key("a"), self.payee, 0.3)

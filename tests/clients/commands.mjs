@@ -65,6 +65,23 @@ export const commands = {
   },
   warnings: () => warnings,
   statement: async (account) => (await bank.statement(account)).closing,
+  async sweep(id, from, to) {
+    await bank.sweep({ id, from, to });
+  },
+  balance_at: async (account, at) => (await bank.balance(account, { at })).balance,
+  async holds_of(account) {
+    try {
+      return (await all(bank.holds({ account }))).length;
+    } catch (error) {
+      if (error instanceof TypeError) return null;
+      throw error;
+    }
+  },
+  async poll(account, after) {
+    const stream = bank.events({ account, after, follow: false });
+    const ids = (await all(stream)).map(({ id }) => id);
+    return [ids, stream.cursor];
+  },
   async facts(holdId, payment) {
     const hold = await bank.getHold(holdId);
     const { value: event } = await events.next();
@@ -90,4 +107,10 @@ export async function execute(line) {
     if (!(error instanceof BankError)) throw error;
     return JSON.stringify({ error: error.name, id: error.id });
   }
+}
+
+async function all(iterator) {
+  const items = [];
+  for await (const item of iterator) items.push(item);
+  return items;
 }

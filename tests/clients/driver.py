@@ -31,6 +31,10 @@ async def result(value: Any) -> Any:
     return await value if inspect.isawaitable(value) else value
 
 
+async def items(values: Any) -> list[Any]:
+    return [each async for each in values] if IS_ASYNC else list(values)
+
+
 class Impatience(BaseException):
     """Like a task queue's time limit, or Ctrl-C."""
 
@@ -156,6 +160,22 @@ class Commands:
 
     async def statement(self, account: str) -> str:
         return str((await result(self.bank.statement(account))).closing)
+
+    async def sweep(self, id: str, from_: str, to: str) -> None:
+        await result(self.bank.sweep(from_, to, id=id))
+
+    async def balance_at(self, account: str, height: int) -> str:
+        return str((await result(self.bank.balance(account, at=height))).balance)
+
+    async def holds_of(self, account: str) -> int | None:
+        with suppress(ValueError):
+            return len(await items(self.bank.holds(account)))
+        return None
+
+    async def poll(self, account: str, cursor: str | None) -> tuple[list[str], str]:
+        events = self.bank.events(cursor, account=account, follow=False)
+        ids = [event.id for event in await items(events)]
+        return ids, events.cursor
 
     async def facts(self, hold_id: str, payment: str) -> list[str]:
         hold = await result(self.bank.get_hold(hold_id))

@@ -56,14 +56,6 @@ class Failover(Harness):
         self.assertIs(self.pay("a"), False)
         self.assert_received(5)
 
-    def test_rolled_back_gateways_errors_are_believed(self) -> None:
-        proxy = self.through_proxy(self.cluster.url)
-        proxy.response_headers.append("Raftbank-Cluster")
-        self.assertIs(self.pay("a"), False)
-        proxy.response_headers.remove("Raftbank-Cluster")
-        self.assertIs(self.pay("b"), False)
-        self.assertEqual(self.pay("c", "0")["error"], "WrongUsage")
-
     def test_cached_read_does_not_make_a_proxys_error_credible(self) -> None:
         proxy = self.through_proxy(self.cluster.url)
         proxy.response_headers.append("Raftbank-Cluster")

@@ -113,6 +113,10 @@ class Harness:
     def connect(self, *urls: str, timeout_s: float = 60) -> None:
         self.call("connect", urls, self.cluster.token, timeout_s)
 
+    def expect_own_cluster(self) -> None:
+        """The next client names its cluster, so its first write does not ask the other gateways for theirs."""
+        self.call("expect_cluster", self.bankctl("status")["cluster"])
+
     def bankctl(self, *arguments: str) -> Any:
         return json.loads(self.cluster.bankctl("-o", "json", *arguments))
 

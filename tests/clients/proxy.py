@@ -30,6 +30,8 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.blocks_reads = False
         # The next reads get a 502 at once.
         self.reads_to_fail = threading.Semaphore(0)
+        # The interim statuses that precede each of the gateway's responses.
+        self.interim: list[int] = []
         # Of writes.
         self.replies_to_lose = 0
         self.writes = 0
@@ -72,11 +74,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if page := proxy.page or (is_write and proxy.page_for_write):
             self.send_page(*page)
             return
-        if proxy.blocks_reads and self.command == "GET":
-            self.send_page(403, {}, "only payments")
-            return
         if self.command == "GET" and proxy.reads_to_fail.acquire(blocking=False):
             self.send_error(502)
+            return
+        if proxy.blocks_reads and self.command == "GET":
+            self.send_page(403, {}, "only payments")
             return
         if is_write and proxy.writes_to_swallow:
             proxy.writes_to_swallow -= 1
@@ -113,6 +115,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def relay(self, response: http.client.HTTPResponse) -> None:
         is_probe = self.path == "/v1/status"
         self.server.closed.wait(self.server.status_delay_s if is_probe else self.server.delay_s)
+        for status in self.server.interim:
+            self.wfile.write(f"HTTP/1.1 {status} Interim\r\nLink: </app.css>; rel=preload\r\n\r\n".encode())
         self.send_response_only(response.status)
         for name in self.server.response_headers:
             if name in response.headers:

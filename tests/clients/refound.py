@@ -10,6 +10,10 @@ import unittest
 from pathlib import Path
 
 from harness import PROGRAMS, DevCluster, Harness, wait_for
+from proxy import Proxy
+
+# Whether a proxy strips the cluster header, and whether it blocks reads.
+FRONTS = {"a": (False, False), "b": (True, False), "c": (False, True)}
 
 
 @functools.cache
@@ -30,18 +34,37 @@ def old_and_new() -> tuple[DevCluster, DevCluster]:
 
 
 class Refound(Harness):
-    def test_first_payment_with_a_lost_reply_stays_in_its_ledger(self) -> None:
+    def test_gateways_of_two_ledgers_get_no_write(self) -> None:
         old, new = self.two_ledgers()
-        for name, is_stripped, blocks_reads in [("a", False, False), ("b", True, False), ("c", False, True)]:
-            fronts = [self.proxy(new.url), self.proxy(old.url)]
-            for front in fronts:
-                front.blocks_reads = blocks_reads
-                front.strips_request_header = is_stripped
-                front.response_headers += [] if is_stripped else ["Raftbank-Cluster"]
+        for name, (is_stripped, blocks_reads) in FRONTS.items():
+            for clusters in [(old, new), (new, old)]:
+                fronts = [self.front(cluster, is_stripped, blocks_reads) for cluster in clusters]
+                self.call("connect", [front.url for front in fronts], new.token, 60)
+                self.assertEqual(self.pay(name), {"error": "NotExecuted", "id": self.key(name)})
+                # The gateway that goes away may be the right one.
+                fronts[1].page = 502, {}, "no upstream"
+                failure = self.call("fail_batch", [{"id": self.key(name), "to": self.payee, "amount": "1"}])
+                self.assertEqual(failure["error"], "NotExecuted")
+                self.assertIn("bankctl status", failure["message"])
+                self.assertEqual([front.writes for front in fronts], [0, 0])
+
+    def test_read_does_not_choose_between_two_ledgers(self) -> None:
+        old, new = self.two_ledgers()
+        self.call("connect", [old.url, new.url], new.token, 60)
+        self.assertEqual(self.call("statement", self.payee), "0")
+        self.assertEqual(self.pay("a")["error"], "NotExecuted")
+        self.assertEqual([self.balance(old), self.balance(new)], ["0", "0"])
+
+    def test_second_ledger_that_appears_later_stops_the_writes(self) -> None:
+        old, new = self.two_ledgers()
+        for name, (is_stripped, blocks_reads) in FRONTS.items():
+            fronts = [self.front(cluster, is_stripped, blocks_reads) for cluster in (new, old)]
+            # The old gateway is down at first, and the client meets it when it retries.
+            fronts[1].reads_to_fail.release()
             fronts[0].replies_to_lose = 2
             self.call("connect", [front.url for front in fronts], new.token, 60)
-            self.assertIs(self.pay(name), False)
-            self.assertTrue(fronts[1].requests)
+            self.assertEqual(self.pay(name), {"error": "Unknown", "id": self.key(name)})
+            self.assertEqual(self.pay("never")["error"], "NotExecuted")
         self.assertEqual([self.balance(old), self.balance(new)], ["0", "3"])
 
     def test_url_that_comes_to_lead_to_another_ledger_gets_nothing(self) -> None:
@@ -73,6 +96,13 @@ class Refound(Harness):
         self.pay("a")
         self.assertLessEqual(int(self.balance(old)) + int(self.balance(new)), 1)
         self.assertFalse(left.writes and slow.writes)
+
+    def front(self, cluster: DevCluster, is_stripped: bool, blocks_reads: bool) -> Proxy:
+        front = self.proxy(cluster.url)
+        front.blocks_reads = blocks_reads
+        front.strips_request_header = is_stripped
+        front.response_headers += [] if is_stripped else ["Raftbank-Cluster"]
+        return front
 
     def two_ledgers(self) -> tuple[DevCluster, DevCluster]:
         old, new = old_and_new()

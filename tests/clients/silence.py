@@ -22,6 +22,15 @@ class Silence(Harness):
 
         self.assert_at_some_scale(is_sent_once)
 
+    def test_dead_gateway_delays_only_the_first_payment(self) -> None:
+        def is_brief(timeout_s: float) -> bool:
+            silent = [self.forwarder(None) for _ in range(3)]
+            self.connect(self.cluster.url, *(each.url for each in silent), timeout_s=timeout_s)
+            is_paid = self.pays(within_s=4) and self.pays(within_s=1)
+            return is_paid and [len(each.used) for each in silent] == [1, 1, 1]
+
+        self.assert_at_some_scale(is_brief, (5, 600, 6_000))
+
     def test_slow_gateway_keeps_its_reads(self) -> None:
         def stays(timeout_s: float) -> bool:
             slow, *others = self.three_proxies(timeout_s)

@@ -385,11 +385,8 @@ def main() -> None:
             decimals = bank.assets().get(options.asset)
             if decimals is None:
                 raise Stop(f"the ledger has no asset {options.asset}")
-            today = bank.today()
-            if today is None:
-                raise Stop("the gateway does not tell the ledger's date; upgrade it")
             books = read_books(options.accounts, options.history, options.asset, decimals, options.opening_day,
-                               date.fromisoformat(today), options.not_a_total)
+                               date.fromisoformat(bank.today()), options.not_a_total)
             run(bank, books, options.accounts, options.history)
     except KeyboardInterrupt:
         sys.exit("interrupted; run the same command again to continue")

@@ -42,7 +42,7 @@ def buy(bank: Bank, name: str, price: str, order: str) -> Committed:
 
 def cash_out(ada: Bank) -> None:
     """Fails, because the customer's token may pay only merchants."""
-    ada.transfer("promo:ada", "cash:ada", "10.00", id="cash-out")
+    ada.transfer("promo:ada", "cash:ada", "10.00", id="ada:cash-out")
 
 
 def stay_at_hotel(bank: Bank) -> Iterator[str]:
@@ -107,8 +107,8 @@ def run(bank: Bank, disputes: Bank, ada: Bank | None = None) -> Iterator[str]:
             cash_out(ada)
         except BankError as denial:
             yield f"turning credit into cash: {denial.code}"
-    yield f"purchase: {moved(buy(ada or bank, 'ada', '30.00', 'order:ada'))}"
-    yield f"partial refund: {moved(bank.refund('order:ada', '5.00', id='order:ada:refund'))}"
+    yield f"purchase: {moved(buy(ada or bank, 'ada', '30.00', 'ada:order'))}"
+    yield f"partial refund: {moved(bank.refund('ada:order', '5.00', id='order:ada:refund'))}"
 
     yield from stay_at_hotel(bank)
     yield from charge_back(bank, disputes)

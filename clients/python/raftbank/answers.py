@@ -38,7 +38,7 @@ class Effect(_Result):
 
 @dataclass(frozen=True)
 class Total(_Result):
-    """The accounts of one asset whose names start with a prefix."""
+    """The accounts of one asset under a prefix."""
 
     accounts: int  # how many there are, including empty and closed ones
     positive: Decimal  # the sum of the balances above zero
@@ -176,7 +176,7 @@ class RecordedStep(_Result):
     hold: Optional[str] = None  # the hold that it adjusts, posts or voids
     request: Optional[str] = None  # the payment that it refunds
     step: Optional[int] = None  # the step or leg of that payment
-    index: Optional[int] = None  # its own position; set for a `spend` token, which sees only its own steps
+    index: Optional[int] = None  # its own position; set if the token sees only the steps of its accounts
     sources: list[str] = field(default_factory=list)  # of a draw, in the order in which they pay
     final: bool = True  # false for a post that keeps the rest held
     force: bool = False
@@ -295,7 +295,7 @@ class _EventFields(_RequestFields):
 
 @dataclass(frozen=True)
 class _LaterEventFields(_LaterRequestFields, _EventFields):
-    step_count: Optional[int] = None  # of its transaction or linked transfers; not sent to `spend` tokens
+    step_count: Optional[int] = None  # of its transaction or linked transfers; not sent to a restricted token
     last: Optional[bool] = None  # of a step: whether this stream has no further step of its transaction
     pending: Optional[str] = None  # the hold that it adjusts, posts or voids
     timeout_ms: Optional[int] = None  # the time from `time_ms` until expiry that a hold or an adjustment sets

@@ -2,7 +2,7 @@
 from typing import Optional, Union
 
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
-from .link import NoAnswer, NotSent, Untrusted
+from .link import NoAnswer, NotSent, TwoClusters, Untrusted
 from .messages import OTHER_CLUSTER, Json, Response
 
 
@@ -32,6 +32,9 @@ class Asked:
             return
         if isinstance(error, Untrusted):
             self._wrong("untrusted_certificate", str(error), is_final)
+        elif isinstance(error, TwoClusters):
+            self._again(OTHER_CLUSTER, str(error))
+            self.is_settled = True
         elif isinstance(error, NotSent):
             self._again("unreachable", str(error))
         else:

@@ -7,6 +7,7 @@ from .batch import Batch
 from .client import segment
 from .errors import Refused
 from .inputs import (
+    OMITTED,
     Amount,
     Day,
     Draw,
@@ -18,6 +19,7 @@ from .inputs import (
     amount_text,
     captured_amount,
     flag_json,
+    given,
     leg_json,
     step_json,
     transfer_json,
@@ -97,7 +99,7 @@ class AsyncBank(Reports):
         body = {"steps": [step_json(each) for each in steps]}
         return await self._write("transactions", body, id, metadata, dry_run, date)
 
-    async def refund(self, payment: str, amount: Optional[Amount] = None, memo: str = "", *, step: Optional[int] = None,
+    async def refund(self, payment: str, amount: Amount = OMITTED, memo: str = "", *, step: int = OMITTED,
                      id: Optional[str] = None, asset: Optional[str] = None, date: Optional[Day] = None,
                      metadata: Optional[Metadata] = None, force: bool = False, dry_run: bool = False) -> Committed:
         """Refunds part of a payment or, if `amount` is omitted, all that has not been refunded yet.
@@ -105,8 +107,8 @@ class AsyncBank(Reports):
         `step` selects one step of a transaction or one leg of linked transfers, from 0. Refunds can never total more
         than the original payment. `force` is for chargebacks, and works as in `transfer`.
         """
-        body = {"amount": amount_text(amount), "memo": memo, "asset": asset, "step": step,
-                "force": flag_json(force, False)}
+        body = {"amount": amount_text(given("amount", amount)), "memo": memo, "asset": asset,
+                "step": given("step", step), "force": flag_json(force, False)}
         return await self._write(f"requests/{segment(payment)}/reverse", body, id, metadata, dry_run, date)
 
     reverse = refund
@@ -150,13 +152,14 @@ class AsyncBank(Reports):
                           date: Optional[Day] = None, metadata: Optional[Metadata] = None,
                           dry_run: bool = False) -> Committed:
         """Pays all that a hold still reserves."""
-        return await self.post(hold, None, memo, id=id, asset=asset, date=date, metadata=metadata, dry_run=dry_run)
+        return await self.post(hold, memo=memo, id=id, asset=asset, date=date, metadata=metadata, dry_run=dry_run)
 
-    async def post(self, hold: str, amount: Optional[Amount] = None, memo: str = "", *, id: Optional[str] = None,
+    async def post(self, hold: str, amount: Amount = OMITTED, memo: str = "", *, id: Optional[str] = None,
                    asset: Optional[str] = None, date: Optional[Day] = None, metadata: Optional[Metadata] = None,
                    final: bool = True, dry_run: bool = False) -> Committed:
-        """The older name of `capture`. Here, a missing amount means all that the hold still reserves."""
-        body = {"amount": amount_text(amount), "memo": memo, "asset": asset, "final": flag_json(final, True)}
+        """The older name of `capture`. Without an amount, it pays all that the hold still reserves."""
+        body = {"amount": amount_text(given("amount", amount)), "memo": memo, "asset": asset,
+                "final": flag_json(final, True)}
         return await self._write(f"holds/{segment(hold)}/post", body, id, metadata, dry_run, date)
 
     async def adjust(self, hold: str, amount: Optional[Amount] = None, seconds: Optional[int] = None, *,
@@ -223,7 +226,7 @@ class AsyncBank(Reports):
 
     async def attest(self, prefix: str, *, id: Optional[str] = None, metadata: Optional[Metadata] = None,
                      dry_run: bool = False) -> Committed:
-        """Records the totals of the accounts whose names start with `prefix`. The result has `totals` and `as_of`.
+        """Records the totals of the accounts under `prefix`, or of all for "*". The result has `totals` and `as_of`.
 
         The receipt of its id is the quorum's statement of them, and `proof(account, at=as_of)` shows what was counted.
         """

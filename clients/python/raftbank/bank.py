@@ -30,7 +30,8 @@ class Bank:
     asset, nothing is executed.
 
     `cluster` is the id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client.
-    Without it, the client stays with the first cluster that it reaches.
+    Without it, the client stays with the first cluster that it reaches, and refuses to write if its gateways serve
+    different clusters.
 
     `insecure_plaintext` allows http:// beyond loopback, for a development ledger in another container.
 

@@ -6,7 +6,7 @@ from typing import NamedTuple, Optional, Union
 
 from .answers import Committed, read
 from .asking import Asked
-from .client import guarded, write_target
+from .client import write_target
 from .errors import BankError, NotExecuted, Refused, Unknown
 from .gateways import Gateways
 from .inputs import Transfer, transfer_json, unforced
@@ -123,7 +123,7 @@ class Batch:
 
 def _row(at: int, transfer: Transfer, dry_run: bool) -> _Row:
     try:
-        body = guarded(transfer_json(unforced(transfer)), dry_run)
+        body = transfer_json(unforced(transfer))
         if "id" not in body:
             raise ValueError("every transfer in a batch needs an id")
         size = len(json.dumps(body))

@@ -25,6 +25,14 @@ class Events(Generator[Event, None, None]):
     def __init__(self, events: AsyncEvents) -> None:
         self._events = events
 
+    @property
+    def cursor(self) -> str | None:
+        """The position to pass as `after`: behind the last event returned, or where the stream has caught up.
+
+        Store it after a loop with `follow=False`, so that the next poll skips the blocks that had no event for you.
+        """
+        return self._events.cursor
+
     def close(self) -> None:
         """Ends the iteration, also from another thread or a signal handler."""
         self._events.close()

@@ -186,12 +186,23 @@ class _Stream(io.RawIOBase):
         """`http.client` calls this after each response, and before the body of the last one."""
 
 
+class _FinalResponse(http.client.HTTPResponse):
+    """`http.client` takes an interim status such as 103 for the response, and leaves the real one to the next call."""
+
+    def begin(self) -> None:
+        super().begin()
+        while self.status < 200:
+            self.headers = None  # type: ignore[assignment]  # makes `begin` read another head
+            super().begin()
+
+
 class _Connection:
     def __init__(self, endpoint: Endpoint, address: str, stream: _Stream) -> None:
         self.address = address
         self._stream = stream
         self._http = http.client.HTTPConnection(endpoint.host, endpoint.port)
         self._http.default_port = 443 if endpoint.is_tls else 80
+        self._http.response_class = _FinalResponse
         self._http.sock = stream
         # After a fork both processes have the same socket, and would read each other's answers.
         self._owner = os.getpid()

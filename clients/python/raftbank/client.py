@@ -11,7 +11,7 @@ from urllib.parse import quote, urlencode
 
 from .answers import Committed, read
 from .asking import Asked
-from .errors import BankError, Unknown, WrongUsage
+from .errors import BankError, WrongUsage
 from .events import AsyncEvents
 from .gateways import Gateways
 from .inputs import Day, Metadata, checked_id, metadata_json, present, when_text
@@ -103,16 +103,15 @@ class Client:
         # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
         if not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
             raise WrongUsage(f"invalid id {id[:80]!r}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -", "bad_id", id)
-        request = Request(write_target(path, dry_run), self._headers, guarded(body, dry_run), id)
-        answer = await self._send(request, dry_run)
-        # A 0.4.0 gateway omits the amounts that it fails to read, which would pass for a sweep of nothing.
-        if "effects" not in answer and any(step["op"] == "draw" for step in body.get("steps", ())):
-            raise Unknown("the response lacks the amounts that moved; retry with the same id", "outcome_unknown", id)
-        return read(Committed, answer)
+        request = Request(write_target(path, dry_run), self._headers, body, id)
+        return read(Committed, await self._send(request, dry_run))
 
 
 def target(path: str, query: Mapping[str, Any]) -> str:
     """A route below /v1 with the parameters that are not None. A list repeats its parameter."""
+    for name, value in query.items():
+        if isinstance(value, str) and not value.strip():
+            raise ValueError(f"`{name}` is empty, so nothing was sent. Pass a value, or omit it")
     given = urlencode(present(query), doseq=True)
     return f"/v1/{path}{'?' if given else ''}{given}"
 
@@ -121,10 +120,7 @@ def write_target(path: str, dry_run: bool) -> str:
     return target(path, {"dry_run": "true" if dry_run else None})
 
 
-def guarded(body: Mapping[str, Any], dry_run: bool) -> dict[str, Any]:
-    """A 0.2.0 gateway would ignore `?dry_run=true` and pay. It does reject a field that it does not know."""
-    return {"metadata": {}, **body} if dry_run else dict(body)
-
-
 def segment(name: str) -> str:
+    if name == "":
+        raise ValueError("an account's name or an id is empty, so nothing was sent")
     return quote(name, safe="")

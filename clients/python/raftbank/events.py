@@ -2,7 +2,6 @@
 import json
 import logging
 import math
-import re
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -51,6 +50,14 @@ class AsyncEvents(AsyncIterator[Event]):
         self._is_closed = False
         self._is_waiting = False
 
+    @property
+    def cursor(self) -> Optional[str]:
+        """The position to pass as `after`: behind the last event returned, or where the stream has caught up.
+
+        Store it after a loop with `follow=False`, so that the next poll skips the blocks that had no event for you.
+        """
+        return self._after
+
     async def __anext__(self) -> Event:
         if self._is_waiting:
             raise ValueError("another thread or task is already waiting for this stream")
@@ -98,7 +105,7 @@ class AsyncEvents(AsyncIterator[Event]):
             self._link = self._gateways.current
         while not self._is_closed:
             try:
-                return await self._receive(self._connection or await self._resume())
+                return await self._receive(self._connection or await self._connect())
             except (_TurnedAwayError, NotSent, NoAnswer, OSError, HTTPException) as error:
                 self._disconnect()
                 if self._is_closed:
@@ -160,24 +167,12 @@ class AsyncEvents(AsyncIterator[Event]):
                 raise NoAnswer(why)
             self._parser.feed(chunk)
 
-    async def _resume(self) -> Connection:
+    async def _connect(self) -> Connection:
         self._attempts.since = self._attempts.since or time.monotonic()
         self._attempts.links.add(self._link)
-        try:
-            return await self._connect(self._after)
-        except _TurnedAwayError as error:
-            # Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
-            hashed = re.fullmatch(r"(\d+-\d+)-[0-9a-f]{64}", self._after or "")
-            if error.response.code != "bad_cursor" or not hashed:
-                raise
-        log.warning("the gateway is too old to check the cursor's block hash: resuming by height alone")
-        self._disconnect()
-        return await self._connect(hashed[1])
-
-    async def _connect(self, cursor: Optional[str]) -> Connection:
-        headers = {**self._request.headers, "Accept": "text/event-stream", "Event-Stream-Version": "2"}
-        if cursor:
-            headers["Last-Event-ID"] = cursor
+        headers = {**self._request.headers, "Accept": "text/event-stream"}
+        if self._after:
+            headers["Last-Event-ID"] = self._after
         request = self._gateways.pinned(self._request._replace(headers=headers))
         patience = min(self._silence, max(self._timeout or self._silence, CONNECT_MIN_S))
         deadline = _UnlessClosed(time.monotonic() + patience, lambda: self._is_closed)

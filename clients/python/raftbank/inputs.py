@@ -1,11 +1,13 @@
 """What callers pass: amounts, dates, transfers and the steps of a transaction, and their JSON."""
 import datetime
+import enum
 import reprlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Sized
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import Any, Optional, Union
+from typing import Any, Optional, TypeVar, Union
 
+T = TypeVar("T")
 Amount = Union[Decimal, int, str]
 Day = Union[datetime.date, str]
 # A value date, a time, a relative time such as "-7d", or a block height.
@@ -13,6 +15,17 @@ When = Union[datetime.date, datetime.datetime, str, int]
 Metadata = Mapping[str, str]
 # One account, or several in the order in which they pay.
 Sources = Union[str, Sequence[str]]
+
+
+class _Omitted(enum.Enum):
+    OMITTED = enum.auto()
+
+    def __repr__(self) -> str:
+        return self.name
+
+
+# The default of an argument whose absence means "everything". It cannot be None, because a failed lookup returns that.
+OMITTED: Any = _Omitted.OMITTED
 
 
 @dataclass(frozen=True)
@@ -95,10 +108,10 @@ class CaptureAll:
 
 @dataclass(frozen=True)
 class Post:
-    """The older name of `Capture`. Here, a missing amount means all that the hold still reserves."""
+    """The older name of `Capture`. Without an amount, it pays all that the hold still reserves."""
 
     hold: str
-    amount: Optional[Amount] = None
+    amount: Amount = OMITTED
     memo: str = ""
     asset: Optional[str] = None
     final: bool = True
@@ -126,9 +139,9 @@ class Refund:
     """A step that refunds a payment, or one `step` or leg of it (from 0). Without an amount, it refunds the rest."""
 
     payment: str
-    amount: Optional[Amount] = None
+    amount: Amount = OMITTED
     memo: str = ""
-    step: Optional[int] = None
+    step: int = OMITTED
     asset: Optional[str] = None
     force: bool = False
 
@@ -146,12 +159,23 @@ Step = Union[Transfer, Draw, Sweep, NewHold, Adjust, Capture, CaptureAll, Post, 
 
 
 def present(body: Mapping[str, Any]) -> dict[str, Any]:
-    """Leaves out what is None, so that an older gateway sees only the fields that are used."""
+    """Leaves out what is None."""
     return {name: value for name, value in body.items() if value is not None}
 
 
+def given(name: str, value: T) -> Optional[T]:
+    """None for an argument that was omitted. An empty argument is an error, because it would select everything."""
+    if value is OMITTED:
+        return None
+    if value is None:
+        raise TypeError(f"{name} is None, so nothing was sent. Pass a value, or omit {name} to include everything")
+    if isinstance(value, Sized) and len(value.strip() if isinstance(value, str) else value) == 0:
+        raise ValueError(f"{name} is empty, so nothing was sent. Pass a value, or omit {name} to include everything")
+    return value
+
+
 def flag_json(value: bool, default: bool) -> Optional[bool]:
-    """None for the default, so that an older gateway rejects only the requests that it would get wrong."""
+    """None for the default, which the request leaves out."""
     if not isinstance(value, bool):  # "false" is true, and would overdraw an account
         raise TypeError(f"expected True or False, but got {reprlib.repr(value)}: nothing was sent")
     return None if value is default else value
@@ -185,7 +209,7 @@ def step_json(step: Step) -> dict[str, Any]:
     if isinstance(step, Capture):
         return step_json(Post(step.hold, captured_amount(step.amount), step.memo, step.asset, step.final))
     if isinstance(step, CaptureAll):
-        return step_json(Post(step.hold, None, step.memo, step.asset))
+        return step_json(Post(step.hold, OMITTED, step.memo, step.asset))
     if isinstance(step, Void):
         return {"op": "void", "hold": step.hold}
     if isinstance(step, Open):
@@ -199,33 +223,36 @@ def step_json(step: Step) -> dict[str, Any]:
     body: dict[str, Any]
     if isinstance(step, NewHold):
         body = {"op": "hold", "id": checked_id(step.id), "from": step.from_, "to": step.to,
-                "expires_in_s": step.seconds, "four_eyes": step.four_eyes}
+                "amount": amount_text(step.amount), "expires_in_s": step.seconds, "four_eyes": step.four_eyes}
     elif isinstance(step, Post):
-        body = {"op": "post", "hold": step.hold, "final": flag_json(step.final, True)}
+        body = {"op": "post", "hold": step.hold, "amount": amount_text(given("amount", step.amount)),
+                "final": flag_json(step.final, True)}
     elif isinstance(step, Refund):
-        body = {"op": "reverse", "request": step.payment, "step": step.step, "force": flag_json(step.force, False)}
+        body = {"op": "reverse", "request": step.payment, "amount": amount_text(given("amount", step.amount)),
+                "step": given("step", step.step), "force": flag_json(step.force, False)}
     else:
         raise TypeError(f"{reprlib.repr(step)} is not a step: pass a Transfer, Draw, Sweep, NewHold, Adjust, Capture, "
                         "CaptureAll, Void, Refund or Open")
-    return present({**body, "amount": amount_text(step.amount), "memo": step.memo, "asset": step.asset})
+    return present({**body, "memo": step.memo, "asset": step.asset})
 
 
 def captured_amount(amount: Optional[Amount]) -> Amount:
-    if amount is None:  # the gateway would capture everything
+    if amount is None or amount == "":
         raise TypeError("a capture needs an amount, so nothing was sent. To capture all that is held, use capture_all "
                         "or the step CaptureAll")
     return amount
 
 
 def _draw_json(step: Union[Draw, Sweep]) -> dict[str, Any]:
-    amount = amount_text(step.amount) if isinstance(step, Draw) else None
-    if isinstance(step, Draw) and amount is None:  # the gateway would empty the accounts
+    if isinstance(step, Draw) and step.amount is None:
         raise TypeError("a draw needs an amount; to move all that is available, use a sweep")
     if not isinstance(step.from_, Sequence):  # a set has another order in the process that retries
         raise TypeError(f"{reprlib.repr(step.from_)} is neither an account nor a list of accounts")
     sources = [step.from_] if isinstance(step.from_, str) else list(step.from_)
-    return present({"op": "draw", "from": sources, "to": step.to, "amount": amount, "memo": step.memo,
-                    "asset": step.asset})
+    body = present({"from": sources, "to": step.to, "memo": step.memo, "asset": step.asset})
+    if isinstance(step, Sweep):
+        return {"op": "sweep", **body}
+    return {"op": "draw", **body, "amount": amount_text(step.amount)}
 
 
 def metadata_json(metadata: Optional[Metadata]) -> Optional[dict[str, str]]:
@@ -236,7 +263,13 @@ def metadata_json(metadata: Optional[Metadata]) -> Optional[dict[str, str]]:
 
 
 def when_text(when: Optional[When]) -> Optional[str]:
+    if isinstance(when, int):
+        return f"block:{when}"
     if isinstance(when, datetime.datetime):
+        # This is what `strptime` makes of a day. As an instant, it would miss that whole day and backdated payments.
+        if when.utcoffset() is None and when.time() == datetime.time():
+            raise ValueError(f"{when} is an instant, but looks like a day. Pass its .date() for the day, or its "
+                             ".astimezone() for the instant")
         # Without an offset, the gateway would read it in its own time zone.
         return (when if when.utcoffset() is not None else when.astimezone()).isoformat(timespec="milliseconds")
     return None if when is None else str(when)

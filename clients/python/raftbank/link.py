@@ -33,6 +33,10 @@ class Untrusted(NotSent):
     """Nor will the next one: whoever answers there cannot prove to be the gateway."""
 
 
+class TwoClusters(NotSent):
+    """Nor will any other write: the gateways serve different clusters, and the application has chosen none."""
+
+
 class NoAnswer(Exception):
     """The request may have reached the gateway, but no whole answer came back."""
 
@@ -48,6 +52,9 @@ class Attempt(Deadline):
         self.is_downloading = False
         # A write may have left.
         self.is_sent = False
+
+    def on_delay(self, seconds: float) -> None:
+        """The request has waited this long for something other than its gateway."""
 
 
 class Link:
@@ -87,43 +94,6 @@ class Link:
 
     async def ask(self, request: Request, attempt: Attempt) -> Response:
         """Sends a request and reads its answer, within the attempt's time."""
-        if request.is_file:
-            answer = await self._ask(request._replace(path=f"{request.path}&framed=true"), attempt)
-            # Gateways up to 0.4.0 reject the parameter. Any other mistake is reported again.
-            if answer.status != 400:
-                return answer
-        return await self._ask(request, attempt)
-
-    async def stream(self, request: Request, deadline: Deadline) -> tuple[Head, Connection]:
-        """Begins an answer that has no end, on a connection that the caller must close."""
-        connection = await self._connect(deadline)
-        try:
-            return await self._send(connection, request, None, deadline), connection
-        except BaseException:
-            self._give_up(connection)
-            raise
-
-    def close(self) -> None:
-        """Closes the idle connections now, and the others when they have their answers."""
-        self._times_closed += 1
-        self._close_idle()
-
-    def distrust(self, connection: Optional[Connection]) -> None:
-        """Whatever has silenced one connection has probably silenced the idle ones too, and each would cost an attempt."""
-        self._close_idle()
-        if connection:
-            self._addresses.demote(connection.address)
-
-    def _close_idle(self) -> None:
-        with suppress(IndexError):
-            while True:
-                self._idle.pop()[0].close()
-
-    def _give_up(self, connection: Connection) -> None:
-        connection.close()
-        self.distrust(connection)
-
-    async def _ask(self, request: Request, attempt: Attempt) -> Response:
         body = request.body
         # Half of a surrogate pair becomes an escape, which the gateway rejects like any other bad text.
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
@@ -154,6 +124,35 @@ class Link:
         else:
             connection.close()
         return Response.of(request, head, content)
+
+    async def stream(self, request: Request, deadline: Deadline) -> tuple[Head, Connection]:
+        """Begins an answer that has no end, on a connection that the caller must close."""
+        connection = await self._connect(deadline)
+        try:
+            return await self._send(connection, request, None, deadline), connection
+        except BaseException:
+            self._give_up(connection)
+            raise
+
+    def close(self) -> None:
+        """Closes the idle connections now, and the others when they have their answers."""
+        self._times_closed += 1
+        self._close_idle()
+
+    def distrust(self, connection: Optional[Connection]) -> None:
+        """Whatever has silenced one connection has probably silenced the idle ones, and each would cost an attempt."""
+        self._close_idle()
+        if connection:
+            self._addresses.demote(connection.address)
+
+    def _close_idle(self) -> None:
+        with suppress(IndexError):
+            while True:
+                self._idle.pop()[0].close()
+
+    def _give_up(self, connection: Connection) -> None:
+        connection.close()
+        self.distrust(connection)
 
     async def _send(self, connection: Connection, request: Request, data: Optional[bytes], deadline: Deadline) -> Head:
         headers = {**self._headers, **request.headers}
@@ -220,14 +219,12 @@ def _object(data: bytearray, hook: Optional[Callable[[Any], Any]] = None) -> dic
 
 async def _read_file(transport: Transport, connection: Connection, deadline: Deadline) -> dict[str, Any]:
     data = await _read(connection, deadline, FILE_BYTES_MAX)
-    # Unlike JSON, a journal that is cut off still looks valid. A proxy can end such a response regularly, even within
-    # its first line.
-    if FRAME_BEGIN.startswith(data[:len(FRAME_BEGIN)]):
-        start = data.find(b"\n") + 1
-        last = FRAME_END + data[len(FRAME_BEGIN):start]
-        if not data.endswith(last):
-            raise HTTPException("the response was cut off")
-        del data[-len(last):], data[:start]
+    # Unlike JSON, a journal that is cut off still looks valid, and a proxy can end such a response regularly.
+    start = data.find(b"\n") + 1
+    last = FRAME_END + data[len(FRAME_BEGIN):start]
+    if not data.startswith(FRAME_BEGIN) or start == 0 or not data.endswith(last):
+        raise HTTPException("the response was cut off")
+    del data[-len(last):], data[:start]
     return {"text": await transport.compute(lambda: data.decode(errors="replace"))}
 
 

@@ -24,18 +24,19 @@ from .answers import (
 from .client import Client, segment, target
 from .errors import NotExecuted, WrongUsage
 from .events import AsyncEvents
-from .inputs import Amount, Metadata, When, amount_text, metadata_json, when_text
+from .inputs import OMITTED, Amount, Metadata, When, amount_text, given, metadata_json, when_text
 
 T = TypeVar("T")
 PAGE_MAX = 1_000
-# A key ID, a time and an Ed25519 signature, in base64.
-_COSIGNATURE_CHARS = 104
 # Sums must not be rounded to the caller's precision.
 _EXACT = Context(prec=80)
 
 
 class Reports(Client):
-    """Reads. `at`, `from_` and `to` take a value date, a time or a block height; ranges include both ends."""
+    """Reads. `at`, `from_` and `to` take a value date, a time or a block height; ranges include both ends.
+
+    A filter such as `account` may be omitted, but must not be None or empty.
+    """
 
     # Accounts
 
@@ -49,14 +50,11 @@ class Reports(Client):
         """Returns an account's balance, reflecting every write acknowledged before the call, or as it was `at`."""
         if at is None:
             return read(Balance, await self._ask(f"accounts/{segment(account)}"))
-        answer = await self._ask(f"accounts/{segment(account)}", {"at": when_text(at)})
-        if "available" in answer:  # a 0.2.0 gateway ignores `at`, and answers with the current balance
-            raise WrongUsage("this gateway is too old to report past balances", "unsupported")
-        return read(Account, answer)
+        return read(Account, await self._ask(f"accounts/{segment(account)}", {"at": when_text(at)}))
 
-    def accounts(self, *, prefix: Optional[str] = None, at: Optional[When] = None) -> AsyncIterator[Account]:
-        """Iterates over all accounts, or those whose names start with `prefix`, ordered by name."""
-        query = {"prefix": prefix, "at": when_text(at), "limit": PAGE_MAX}
+    def accounts(self, *, prefix: str = OMITTED, at: Optional[When] = None) -> AsyncIterator[Account]:
+        """Iterates over all accounts, or those under `prefix`, ordered by name."""
+        query = {"prefix": given("prefix", prefix), "at": when_text(at), "limit": PAGE_MAX}
         return _items(lambda after: self._page(Account, "accounts", "accounts", {"after": after, **query}))
 
     async def trial_balance(self, at: Optional[When] = None) -> TrialBalance:
@@ -66,18 +64,19 @@ class Reports(Client):
         accounts = [each async for each in self.accounts(at=height if at is None else at)]
         return TrialBalance(height, accounts, await self._convert(len(accounts), lambda: _sums(accounts)))
 
-    async def totals(self, prefix: str, *, at: Optional[When] = None) -> list[Total]:
-        """Sums the positive and the negative balances of the accounts whose names start with `prefix`, by asset."""
-        answer = await self._ask("totals", {"prefix": prefix, "at": when_text(at)})
+    async def totals(self, prefix: str = OMITTED, *, at: Optional[When] = None) -> list[Total]:
+        """Sums the positive and the negative balances of all accounts, or of those under `prefix`, by asset."""
+        answer = await self._ask("totals", {"prefix": given("prefix", prefix), "at": when_text(at)})
         return [read(Total, each) for each in answer["totals"]]
 
     async def assets(self) -> dict[str, int]:
         """Returns the number of decimals of each asset. Empty if the ledger counts whole units."""
         return {each["asset"]: each["decimals"] for each in (await self._ask("assets"))["assets"]}
 
-    def holds(self, account: Optional[str] = None) -> AsyncIterator[Hold]:
+    def holds(self, account: str = OMITTED) -> AsyncIterator[Hold]:
         """Iterates over the open holds, or those from or to an account, earliest expiry first. They have no memos."""
-        return _items(lambda after: self._page(Hold, "holds", "pending", {"account": account, "after": after}))
+        query = {"account": given("account", account)}
+        return _items(lambda after: self._page(Hold, "holds", "pending", {**query, "after": after}))
 
     async def get_hold(self, id: str) -> Hold:
         """Returns a hold, whether it is open or has ended. It has no memo."""
@@ -117,41 +116,37 @@ class Reports(Client):
             if after is None:
                 return
 
-    def turnover(self, prefix: str, from_: Optional[When] = None, to: Optional[When] = None, *,
+    def turnover(self, prefix: str = OMITTED, from_: Optional[When] = None, to: Optional[When] = None, *,
                  group: Literal["account", "day", "month", "counterpart"] = "account",
                  exact: bool = False) -> AsyncIterator[TurnoverRow]:
-        """Iterates over the money in and out of the accounts whose names start with `prefix`, by `group` and asset.
+        """Iterates over the money in and out of all accounts, or of those under `prefix`, by `group` and asset.
 
         `from_` and `to` are inclusive value dates such as "2026-11-30". Rows whose figures are all zero are left out.
-        With `exact`, `prefix` is the whole name of one account: "shop" then leaves out "shop2".
+        With `exact`, `prefix` is the whole name of one account: "shop" then leaves out "shop:eu".
         """
-        query = {"account" if exact else "prefix": prefix, "from": when_text(from_), "to": when_text(to),
-                 "group": group}
+        if exact and prefix is OMITTED:
+            raise TypeError("exact=True needs the name of an account")
+        query = {"account" if exact else "prefix": given("prefix", prefix), "from": when_text(from_),
+                 "to": when_text(to), "group": group}
         return _items(lambda after: self._page(TurnoverRow, "turnover", "rows", {"after": after, **query}))
 
-    def search(self, text: Optional[str] = None, *, account: Optional[str] = None, amount: Optional[Amount] = None,
-               by: Optional[str] = None, metadata: Optional[Metadata] = None, from_: Optional[When] = None,
+    def search(self, text: str = OMITTED, *, account: str = OMITTED, amount: Amount = OMITTED, by: str = OMITTED,
+               metadata: Metadata = OMITTED, from_: Optional[When] = None,
                to: Optional[When] = None) -> AsyncIterator[Match]:
         """Iterates over the requests that match every criterion, newest first, including refused ones.
 
         `text` is part of an id, account, memo or metadata value, in any letter case. `metadata` and `account` are found
         by index; without either, the chain is scanned as far as you iterate.
         """
-        return _items(lambda after: self.search_page(text, account=account, amount=amount, by=by, metadata=metadata,
-                                                     from_=from_, to=to, after=after))
+        query = {**_criteria(text, account, amount, by, metadata), "from": when_text(from_), "to": when_text(to)}
+        return _items(lambda after: self._page(Match, "search", "requests", {**query, "after": after, "limit": 100}))
 
-    async def search_page(self, text: Optional[str] = None, *, account: Optional[str] = None,
-                          amount: Optional[Amount] = None, by: Optional[str] = None,
-                          metadata: Optional[Metadata] = None, from_: Optional[When] = None, to: Optional[When] = None,
-                          after: Optional[str] = None, limit: int = 100) -> Page[Match]:
+    async def search_page(self, text: str = OMITTED, *, account: str = OMITTED, amount: Amount = OMITTED,
+                          by: str = OMITTED, metadata: Metadata = OMITTED, from_: Optional[When] = None,
+                          to: Optional[When] = None, after: Optional[str] = None, limit: int = 100) -> Page[Match]:
         """Returns one page of `search`. Its work is bounded, so a page can be empty and still have a `next`."""
-        pairs = metadata_json(metadata) or {}
-        if any(":" in key for key in pairs):
-            raise ValueError("a metadata key cannot contain ':'")
-        query = {"q": text, "account": account, "amount": amount_text(amount), "by": by, "from": when_text(from_),
-                 "to": when_text(to), "meta": [f"{key}:{value}" for key, value in pairs.items()], "after": after,
-                 "limit": limit}
-        return await self._page(Match, "search", "requests", query)
+        query = {**_criteria(text, account, amount, by, metadata), "from": when_text(from_), "to": when_text(to)}
+        return await self._page(Match, "search", "requests", {**query, "after": after, "limit": limit})
 
     async def export(self, format: Literal["hledger", "beancount", "csv", "chain"], from_: Optional[When] = None,
                      to: Optional[When] = None, *, account_types: Optional[Mapping[str, str]] = None) -> str:
@@ -161,7 +156,8 @@ class Reports(Client):
         "chain" is the input of a full audit. It needs the role `audit`, and a token that sees all accounts.
         """
         rules = [f"{prefix}={kind}" for prefix, kind in (account_types or {}).items()]
-        query = {"format": format, "from": when_text(from_), "to": when_text(to), "account_type": rules}
+        query = {"format": format, "from": when_text(from_), "to": when_text(to), "account_type": rules,
+                 "framed": "true"}
         return str((await self._ask("export", query, is_file=True))["text"])
 
     async def period(self) -> Optional[str]:
@@ -169,10 +165,9 @@ class Reports(Client):
         day: Optional[str] = (await self._ask("period"))["closed_through"]
         return day
 
-    async def today(self) -> Optional[str]:
-        """Returns the date in the ledger's time zone, such as "2026-11-30". A gateway before 0.7.0 gives None."""
-        day: Optional[str] = (await self._ask("period")).get("today")
-        return day
+    async def today(self) -> str:
+        """Returns the date in the ledger's time zone, such as "2026-11-30"."""
+        return str((await self._ask("period"))["today"])
 
     # The chain
 
@@ -180,26 +175,22 @@ class Reports(Client):
         """Looks up a request and its outcome. To resolve an `Unknown`, retry the payment with the same id instead."""
         return read(Request, await self._ask(f"requests/{segment(id)}"))
 
-    async def receipt(self, id: str, *, witnessed: bool = False, account: Optional[str] = None) -> str:
+    async def receipt(self, id: str, *, witnessed: bool = False, account: str = OMITTED) -> str:
         """Returns the text of a receipt: proof that the request is in the chain, verifiable offline.
 
         With `account`, it proves all of that account's movements in the request, and discloses no others.
         With `witnessed`, here and in the other proofs, its checkpoint is cosigned by the gateway's witnesses.
         """
-        text = await self._proof(f"requests/{segment(id)}/receipt", "receipt", {"account": account}, witnessed)
-        if account is not None and _has_steps(text):  # a gateway up to 0.3.0 ignores `account`
-            raise WrongUsage("this gateway is too old to issue an account's receipt", "unsupported")
-        return text
+        query = {"account": given("account", account)}
+        return await self._proof(f"requests/{segment(id)}/receipt", "receipt", query, witnessed)
 
-    async def receipt_link(self, id: str, *, witnessed: bool = False, account: Optional[str] = None) -> str:
+    async def receipt_link(self, id: str, *, witnessed: bool = False, account: str = OMITTED) -> str:
         """Returns a link that shows the receipt verified, without a login. The arguments are those of `receipt`.
 
         It is relative to the gateway unless its `http.public_url` is set.
         """
-        query = {"account": account, "witnessed": "true" if witnessed else None}
+        query = {"account": given("account", account), "witnessed": "true" if witnessed else None}
         body = await self._ask(f"requests/{segment(id)}/receipt", query)
-        if "link" not in body:
-            raise WrongUsage("this gateway is too old to give a receipt's link", "unsupported")
         if body["link"] is None:
             raise WrongUsage("this receipt is too long for a link: send it as a file", "reply_too_long")
         return str(body["link"])
@@ -215,8 +206,6 @@ class Reports(Client):
         With `history`, they also verify proofs from before a change of members, and require the gateway's witnesses.
         """
         body = await self._ask("keys")
-        if history and "history" not in body:
-            raise WrongUsage("this gateway is too old to give the history of its keys", "unsupported")
         if history and body["history"] is None:
             raise NotExecuted("the gateway does not have the history of its keys yet; retry", "lagging")
         return str(body["history" if history else "keys"])
@@ -238,12 +227,12 @@ class Reports(Client):
         return read(Status, await self._ask("status"))
 
     def events(self, after: Optional[str] = None, *, from_: int = 0, silence: float = 30.0,
-               account: Optional[str] = None, follow: bool = True) -> AsyncEvents:
+               account: str = OMITTED, follow: bool = True) -> AsyncEvents:
         """Streams events, each once and in chain order, reconnecting until the stream or the client is closed.
 
         `after` is the `cursor` of the last event you processed. If it is None, the stream starts at block `from_`. A
         connection that is idle for `silence` seconds is replaced; the gateway sends a keep-alive every 10 seconds.
-        With `account`, only the events that concern it are sent.
+        With `account`, only the events that concern it are sent. The stream's own `cursor` says where to resume.
 
         With `follow=False`, it stops once it has caught up: after a whole block, and after every write acknowledged
         before the iteration began. It then raises `NotExecuted` if reconnecting fails for the client's `timeout`.
@@ -253,7 +242,8 @@ class Reports(Client):
         """
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
             raise ValueError("`after` is empty: pass a cursor, or None to start at block `from_`")
-        path = target("events", {"from": from_, "account": account, "follow": None if follow else "false"})
+        query = {"from": from_, "account": given("account", account), "follow": None if follow else "false"}
+        path = target("events", query)
         events = AsyncEvents(self._gateways, path, after, silence, None if follow else self._timeout, self._headers,
                              rejection_timeout=self._timeout if follow else None)
         if follow:  # the end of the other kind must mean that it has caught up
@@ -265,24 +255,21 @@ class Reports(Client):
         return await self._convert(len(answer.get("postings", ())), lambda: read(kind, answer))
 
     async def _proof(self, path: str, field: str, query: Mapping[str, Any], witnessed: bool) -> str:
-        text = str((await self._ask(path, {**query, "witnessed": "true" if witnessed else None}))[field])
-        if witnessed and not _is_cosigned(text):  # a gateway up to 0.3.0 ignores the parameter
-            raise WrongUsage("this gateway is too old to issue witnessed proofs", "unsupported")
-        return text
+        return str((await self._ask(path, {**query, "witnessed": "true" if witnessed else None}))[field])
 
     async def _page(self, kind: type[T], path: str, rows: str, query: Mapping[str, Any]) -> Page[T]:
         page = await self._ask(path, query)
         return Page(await self._convert(len(page[rows]), lambda: [read(kind, row) for row in page[rows]]), page["next"])
 
 
-def _is_cosigned(proof: str) -> bool:
-    """Whether a proof's last signature is a witness's, whose time makes it longer than a member's."""
-    return len(proof.rstrip("\n").rpartition(" ")[2]) == _COSIGNATURE_CHARS
-
-
-def _has_steps(receipt: str) -> bool:
-    """Whether a receipt spells out a whole transaction, or linked transfers."""
-    return '"verb":"transaction"' in receipt or '"verb":"linked"' in receipt
+def _criteria(text: str, account: str, amount: Amount, by: str, metadata: Metadata) -> dict[str, Any]:
+    pairs = metadata_json(given("metadata", metadata)) or {}
+    for key, value in pairs.items():
+        if ":" in key:
+            raise ValueError("a metadata key cannot contain ':'")
+        given(f"metadata[{key!r}]", value)
+    return {"q": given("text", text), "account": given("account", account), "by": given("by", by),
+            "amount": amount_text(given("amount", amount)), "meta": [f"{key}:{value}" for key, value in pairs.items()]}
 
 
 def _sums(accounts: list[Account]) -> dict[Optional[str], Decimal]:

@@ -5,7 +5,7 @@ from typing import Optional, Union
 
 from .asking import Asked
 from .gateways import Gateways
-from .link import Link, NoAnswer, NotSent, Untrusted, reason_of
+from .link import Link, NoAnswer, NotSent, TwoClusters, Untrusted, reason_of
 from .messages import Request, Response
 from .schedule import REJECTED_S, Schedule
 from .transport import POLL_S, TOO_LATE, Task
@@ -171,6 +171,8 @@ class Retries:
         """Returns whether the result is final, so that no other gateway needs to be heard."""
         link = attempt.link
         schedule = self._schedule
+        if isinstance(result, TwoClusters):
+            return True
         if isinstance(result, Untrusted):
             return schedule.rejected(link, reason_of(result)) and not self._running
         if not isinstance(result, Response):
@@ -179,7 +181,7 @@ class Retries:
             else:
                 schedule.failed(link, reason_of(result))
             return False
-        # An outdated gateway must not fail a call that another gateway has answered, or may still execute.
+        # One gateway must not fail a call that another gateway has answered, or may still execute.
         is_disputed = self._stale is not None or any(each.is_sent for each in self._running)
         if result.is_rejection or (is_disputed and result.status in (400, 403, 404)):
             return schedule.rejected(link, result.summary) and not self._running

@@ -39,6 +39,9 @@ class WatchedAttempt(Attempt):
         if self.is_downloading:  # it may outlast the call's timeout
             self.until = self._active_at + self._timeout_s
 
+    def on_delay(self, seconds: float) -> None:
+        self._left_s -= seconds  # a dead connection must still leave time for a repeat
+
     def on_silence(self) -> None:
         self._wait_s = POLL_S if self.check() else self._silent_s / 10
 

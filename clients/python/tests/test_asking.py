@@ -33,10 +33,6 @@ class Asking(unittest.TestCase):
         self.assertEqual((paid.id, paid.height), ("order-1", 7))
         self.assertFalse(paid.duplicate, "an earlier attempt of this call may have done it")
 
-    def test_a_sweep_without_its_effects_is_unknown(self):
-        with Server(done("sweep")) as server, Bank(server.url, "secret") as bank:
-            self.assertRaises(Unknown, bank.sweep, "promo", "shop", id="sweep")
-
     def test_a_repeat_of_the_caller_is_told(self):
         with Server(problem(503, "no_leader"), done("order-1", duplicate=True)) as server:
             self.assertTrue(pay(server).duplicate)
@@ -167,6 +163,16 @@ class Connections(unittest.TestCase):
                     bank.transfer("alice", "shop", 40)
                 context.verify_flags &= ~ssl.VERIFY_X509_STRICT
                 self.assertEqual(bank.transfer("alice", "shop", 40, id="order-1").height, 7)
+
+    def test_an_interim_response_leaves_no_answer_for_the_next_call(self) -> None:
+        def hint(handler) -> None:
+            handler.wfile.write(b"HTTP/1.1 103 Early Hints\r\n\r\n")
+            time.sleep(0.2)
+            answer(200, {"account": handler.path.rpartition("/")[2], "balance": "1"})(handler)
+
+        with Server(hint) as server, Bank(server.url, "secret") as bank:
+            self.assertEqual([bank.balance(name).account for name in ("alice", "bob")], ["alice", "bob"])
+            self.assertEqual((len(server.seen), server.connections), (2, 1))
 
     def test_connections_are_kept_and_shared_by_threads(self):
         with Server(done("order-1")) as server, Bank(server.url, "secret") as bank:

@@ -91,12 +91,10 @@ class Cursors(unittest.TestCase):
             self.assertEqual([each.id for each in take(server, 1, after="7-0")], ["order-8"])
             self.assertEqual(cursors(server), ["7-0", f"7-0-{HASH}", f"7-0-{HASH}"])
 
-    def test_the_hash_is_dropped_only_for_a_gateway_that_cannot_read_it(self) -> None:
-        with Server(problem(400, "bad_cursor"), stream(event(8))) as server, self.assertLogs("raftbank", "WARNING"):
-            take(server, 1, after=f"7-0-{HASH}")
-            self.assertEqual(cursors(server), [f"7-0-{HASH}", "7-0"])
-        with Server(problem(400, "unknown_cursor"), stream(event(8))) as server, self.assertRaises(WrongUsage):
-            take(server, 1, after=f"7-0-{HASH}")
+    def test_the_hash_is_never_dropped(self) -> None:
+        for code in ("bad_cursor", "unknown_cursor"):
+            with Server(problem(400, code), stream(event(8))) as server, self.assertRaises(WrongUsage):
+                take(server, 1, after=f"7-0-{HASH}")
 
 
 @needs_programs

@@ -1,4 +1,4 @@
-"""Several gateways, gateways of an older version, and answers that are cut off."""
+"""Several gateways, and answers that are cut off."""
 import itertools
 import json
 import math
@@ -15,6 +15,10 @@ from contextlib import suppress
 from raftbank import Bank, Capture, CaptureAll, NotExecuted, Transfer, WrongUsage
 from server import Server, answer, done, lose, problem
 from test_events import event, stream
+
+
+def export(text: bytes):
+    return answer(200, b"; raftbank begin 7f\n" + text + b"; raftbank end 7f\n", Content_Type="text/csv")
 
 
 class Failover(unittest.TestCase):
@@ -80,13 +84,6 @@ class Failover(unittest.TestCase):
 
 
 class Safety(unittest.TestCase):
-    def test_a_dry_run_has_a_field_that_an_old_gateway_rejects(self):
-        with Server(problem(400, "bad_json")) as server, Bank(server.url, "secret") as bank:
-            for dry_run in (True, False):
-                self.assertRaises(WrongUsage, bank.void, "hold", dry_run=dry_run)
-                self.assertRaises(WrongUsage, bank.transfers, [Transfer("a", "b", 1, id="x")], dry_run=dry_run)
-            self.assertEqual([b'"metadata"' in body for *_, body in server.seen], [True, True, False, False])
-
     def test_only_capture_all_captures_everything(self):
         with Server(done("a")) as server, Bank(server.url, "secret") as bank:
             for mistake in [lambda: bank.capture("h"), lambda: bank.capture("h", None), lambda: CaptureAll("h", "5"),
@@ -107,7 +104,7 @@ class Safety(unittest.TestCase):
     def test_an_export_that_takes_long_to_begin_is_requested_once(self):
         def late(handler):
             time.sleep(0.25)
-            answer(200, b"a\n", Content_Type="text/csv")(handler)
+            export(b"a\n")(handler)
 
         with Server(late) as server, Bank(server.url, "secret", timeout=600) as bank, \
                 unittest.mock.patch.multiple("raftbank.watch", DEAD_S=0.05, SILENT_MAX_S=0.1):
@@ -132,17 +129,12 @@ class Safety(unittest.TestCase):
         with Server(lose) as server, Bank(server.url, "secret", timeout=0.3) as bank:
             self.assertRaises(NotExecuted, bank.credit, "alice", 1, dry_run=True)
 
-    def test_the_current_balance_is_not_taken_for_a_past_one(self):
-        with Server(answer(200, {"account": "a", "balance": "5", "available": "5"})) as server:
-            with Bank(server.url, "secret") as bank:
-                self.assertRaises(WrongUsage, bank.balance, "a", at="2025-11-30")
-
     def test_an_export_that_is_cut_off_or_is_a_web_page_is_fetched_again(self):
         def cut_off(handler):
             handler.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/csv\r\nContent-Length: 9\r\n\r\na,b\n")
             handler.close_connection = True
-        page, whole = answer(200, b"<html>", Content_Type="text/html"), answer(200, b"a\nb\n", Content_Type="text/csv")
-        with Server(cut_off, page, whole) as server, Bank(server.url, "secret") as bank:
+        pages = [answer(200, b"welcome\n", Content_Type=kind) for kind in ("text/html", "text/plain")]
+        with Server(cut_off, *pages, export(b"a\nb\n")) as server, Bank(server.url, "secret") as bank:
             self.assertEqual(bank.export("csv"), "a\nb\n")
 
     def test_a_cut_is_noticed_although_a_proxy_ends_the_response_regularly(self) -> None:
@@ -155,12 +147,6 @@ class Safety(unittest.TestCase):
         cut_off = answer(200, b'{"postings":[', Content_Type="application/json")
         with Server(cut_off) as server, Bank(server.url, "secret", timeout=0.3) as bank:
             self.assertRaises(NotExecuted, bank.statement, "shop")
-
-    def test_a_gateway_that_cannot_frame_still_exports(self) -> None:
-        steps = answer(400, {"code": "bad_request"}), answer(200, b"a\n", Content_Type="text/csv")
-        with Server(*steps) as server, Bank(server.url, "secret") as bank:
-            self.assertEqual(bank.export("csv"), "a\n")
-            self.assertEqual(["framed=true" in seen[1] for seen in server.seen], [True, False])
 
     def test_a_stream_without_its_last_chunk_raises(self):
         def aborted(kind, body):

@@ -38,19 +38,14 @@ class Proofs(unittest.TestCase):
                 verify(proof, keys, given)
             self.assertEqual(caught.exception.code, code)
 
-    def test_an_old_ledger_neither_discloses_the_fee_nor_seems_to_decline(self) -> None:
-        whole = answer(200, {"receipt": 'raftbank receipt v1\nrequest {"verb":"transaction"}\n'})
-        for step in [whole, problem(422, "upgrade_required")]:
-            with Server(step) as server, Bank(server.url, "secret") as bank:
-                self.assertRaises(WrongUsage, bank.receipt, "sale", account="ada")
+    def test_a_receipt_that_needs_an_upgrade_does_not_seem_to_decline(self) -> None:
+        with Server(problem(422, "upgrade_required")) as server, Bank(server.url, "secret") as bank:
+            self.assertRaises(WrongUsage, bank.receipt, "sale", account="ada")
 
     def test_a_missing_history_or_link_is_an_error(self) -> None:
-        for body, error in [({}, WrongUsage), ({"history": None}, NotExecuted)]:
-            with Server(answer(200, {"keys": "today"} | body)) as server, Bank(server.url, "secret") as bank:
-                self.assertRaises(error, bank.keys, history=True)
-        for body in [{"receipt": "text"}, {"receipt": "text", "link": None}]:
-            with Server(answer(200, body)) as server, Bank(server.url, "secret") as bank:
-                self.assertRaises(WrongUsage, bank.receipt_link, "sale")
+        with Server(answer(200, {"history": None, "link": None})) as server, Bank(server.url, "secret") as bank:
+            self.assertRaises(NotExecuted, bank.keys, history=True)
+            self.assertRaises(WrongUsage, bank.receipt_link, "sale")
 
     def test_the_verdict_names_signers_who_have_left(self) -> None:
         names = ("receipt-before", "receipt-after", "keys")

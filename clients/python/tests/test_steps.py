@@ -31,7 +31,6 @@ def effects(result: Committed) -> list[tuple[str, str, Decimal]]:
 
 class Sending(unittest.TestCase):
     def test_force_and_final_are_body_fields_and_only_sent_when_used(self) -> None:
-        """Every released gateway rejects a field that it does not know, but some ignore unknown query parameters."""
         for flags in ({}, {"force": True, "final": False}):
             force, final = ({name: flags[name]} if flags else {} for name in ("force", "final"))
             with self.subTest(flags), Server(done("x")) as server, Bank(server.url, "secret") as bank:

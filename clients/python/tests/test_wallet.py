@@ -27,7 +27,7 @@ class Wallet(unittest.TestCase):
         with Cluster("--asset", "EUR") as cluster:
             token, killed = cluster.add_token("disputes", "--role", "pay,cash,force"), []
             ada_token = cluster.add_token("customer:ada", "--role", "spend", "--account", "promo:ada",
-                                          "--account", "cash:ada", "--payee", "merchant:*")
+                                          "--account", "cash:ada", "--payee", "merchant:*", "--ids", "ada:")
             expire_credit = wallet.expire_credit
 
             def expire_and_kill(bank: Bank, name: str) -> object:

@@ -34,7 +34,7 @@ export class Batch {
     for (const [at, transfer] of transfers.entries()) {
       try {
         const row = check(transfer);
-        this.#calls.set(new Call(String(row.id), isDryRun), encoded(row, String(row.id), isDryRun));
+        this.#calls.set(new Call(String(row.id), isDryRun), encoded(row, String(row.id)));
       } catch (error) {
         throw naming(error as Error, at, (transfer as Values | undefined)?.id);
       }

@@ -4,7 +4,7 @@ import {
 } from "./errors.js";
 import type { Values } from "./inputs.js";
 import { OTHER_CLUSTER, type Response, TooLong } from "./response.js";
-import { NotSent, Untrusted } from "./transport.js";
+import { NotSent, TwoClusters, Untrusted } from "./transport.js";
 import type { Schemas } from "./types.js";
 
 /** A read, a write or a row of a batch, and what is known of its outcome. */
@@ -73,7 +73,10 @@ export class Call {
     if (this.isSettled) return;
     const { message, cause } = error;
     if (!(error instanceof NotSent)) this.doubt();
-    if (error instanceof Untrusted) this.#rejected("untrusted_certificate", message, {}, isFinal);
+    if (error instanceof TwoClusters) {
+      this.#again(OTHER_CLUSTER, message, {});
+      this.isSettled = true;
+    } else if (error instanceof Untrusted) this.#rejected("untrusted_certificate", message, {}, isFinal);
     else if (cause instanceof TooLong && !this.#isWrite) this.#rejected("reply_too_long", cause.message, {}, true);
     else this.#again(error instanceof NotSent ? "unreachable" : "connection_lost", message, { cause });
   }

@@ -1,7 +1,7 @@
 // What reads and writes share: the gateways, the timeout, and the way from checked values to a result.
 import type { Batch } from "./batch.js";
 import { Call } from "./call.js";
-import { type Refused, Unknown } from "./errors.js";
+import type { Refused } from "./errors.js";
 import { Subscriptions } from "./events.js";
 import { Gateways } from "./gateways.js";
 import { target, type Values, values } from "./inputs.js";
@@ -9,7 +9,7 @@ import type { Request } from "./link.js";
 import { committed, encoded, post } from "./requests.js";
 import { Retries, type Settings } from "./retry.js";
 import { runtime } from "./runtime.js";
-import type { BankOptions, CallOptions, Committed, EventOptions, LedgerEvent, WriteOptions } from "./types.js";
+import type { BankOptions, CallOptions, Committed, EventOptions, EventStream, WriteOptions } from "./types.js";
 
 const TIMEOUT_MS = 30_000;
 
@@ -37,19 +37,14 @@ export class Client {
     return this.#send(new Call(), request, { signal, timeout_ms, headers });
   }
 
-  events(options: EventOptions): AsyncGenerator<LedgerEvent, void> {
+  events(options: EventOptions): EventStream {
     return this.#subscriptions.add(this.#gateways, { timeout_ms: this.#timeoutMs, ...options });
   }
 
   async write(path: string, input: Values & WriteOptions): Promise<Committed> {
     const { id = runtime.randomId(), dry_run = false, signal, timeout_ms, headers, ...body } = input;
-    const request = { ...post(path, encoded(body, id, dry_run), dry_run), id };
-    const result = await this.#send(new Call(id, dry_run), request, { signal, timeout_ms, headers });
-    // A 0.4.0 gateway omits the amounts that it fails to read, which would pass for a sweep of nothing.
-    if (!result.effects && (body.steps as Values[] | undefined)?.some((step) => step.op === "draw")) {
-      throw new Unknown("the response lacks the amounts that moved; retry with the same id", "outcome_unknown", { id });
-    }
-    return committed(result);
+    const request = { ...post(path, encoded(body, id), dry_run), id };
+    return committed(await this.#send(new Call(id, dry_run), request, { signal, timeout_ms, headers }));
   }
 
   batch(batch: Batch, options: CallOptions): Promise<(Committed | Refused)[]> {

@@ -11,13 +11,14 @@ import { runtime } from "./runtime.js";
 import { Schedule } from "./schedule.js";
 import { serverSentEvents } from "./sse.js";
 import { type Incoming, NoResponse, NotSent, reason, Untrusted } from "./transport.js";
-import type { EventOptions, LedgerEvent } from "./types.js";
+import type { EventOptions, EventStream, LedgerEvent } from "./types.js";
 import { onAbort, sleep } from "./waiting.js";
 
 const SILENCE_MS = 30_000;
 
 type Options = EventOptions & { timeout_ms: number };
 type Events = AsyncGenerator<LedgerEvent, void>;
+type Position = { cursor: string | undefined };
 
 /** The streams of one client. It has no AbortSignal, because an edge function's requests cannot share one. */
 export class Subscriptions {
@@ -25,9 +26,11 @@ export class Subscriptions {
   #isClosed = false;
 
   /** Events until the caller's signal is aborted, the client is closed, or the iterator is ended. */
-  add(gateways: Gateways, options: Options): Events {
+  add(gateways: Gateways, options: Options): EventStream {
     const stop = new AbortController();
-    return stoppable(this.#run(gateways, options, stop), stop);
+    const position = { cursor: options.after ?? undefined };
+    const events = stoppable(this.#run(gateways, options, position, stop), stop);
+    return Object.defineProperty(events, "cursor", { get: () => position.cursor }) as EventStream;
   }
 
   close(): void {
@@ -35,12 +38,12 @@ export class Subscriptions {
     for (const stop of this.#running) stop.abort();
   }
 
-  async *#run(gateways: Gateways, options: Options, stop: AbortController): Events {
+  async *#run(gateways: Gateways, options: Options, position: Position, stop: AbortController): Events {
     const forget = onAbort(options.signal, () => stop.abort(options.signal?.reason));
     this.#running.add(stop);
     if (this.#isClosed) stop.abort();
     try {
-      for await (const event of resumed(gateways, options, stop.signal)) yield event;
+      for await (const event of resumed(gateways, options, position, stop.signal)) yield event;
     } finally {
       this.#running.delete(stop);
       forget();
@@ -62,11 +65,10 @@ function stoppable(events: Events, stop: AbortController): Events {
   return events;
 }
 
-async function* resumed(gateways: Gateways, options: Options, signal: AbortSignal): Events {
+async function* resumed(gateways: Gateways, options: Options, position: Position, signal: AbortSignal): Events {
   const { from = 0, account, follow = true, silence_ms = SILENCE_MS, timeout_ms, headers } = options;
   const path = target("events", { from, account, follow: follow ? undefined : false });
   const connectMs = follow ? silence_ms : Math.min(silence_ms, timeout_ms);
-  let cursor = options.after;
   let outage: { schedule: Schedule; since: number } | undefined;
   // The attempts to connect since a stream last opened.
   let attempts: { since: number; links: Set<Link>; rejection?: Error } | undefined;
@@ -76,19 +78,20 @@ async function* resumed(gateways: Gateways, options: Options, signal: AbortSigna
     attempts.links.add(link);
     let failure: unknown = new Error("the gateway closed the stream");
     try {
-      const response = await connect(gateways, link, { path, headers, signal, expects: "stream" }, cursor, connectMs);
+      const request = { path, headers, signal, expects: "stream" } as const;
+      const response = await connect(gateways, link, request, position.cursor, connectMs);
       attempts = undefined;
       link.isReported = false;
       for await (const { name, id, data } of serverSentEvents(response, silence_ms, signal)) {
         if (signal.aborted) break;
-        if (name === "caught_up") return;
         const body = JSON.parse(data);
+        position.cursor = id || position.cursor;
+        if (name === "caught_up") return;
         if (name === "unavailable") failure = new Error(String(body.detail));
         if (name === "message") {
           outage = undefined;
           yield { ...body, date: body.date ?? new Date(body.time_ms ?? 0).toISOString().slice(0, 10), cursor: id };
         }
-        cursor = id || cursor;
       }
     } catch (error) {
       failure = error;
@@ -152,10 +155,10 @@ function describe(failure: unknown): string {
 }
 
 async function connect(
-  gateways: Gateways, link: Link, request: Request, cursor: EventOptions["after"], timeoutMs: number,
+  gateways: Gateways, link: Link, request: Request, cursor: string | undefined, timeoutMs: number,
 ): Promise<Incoming> {
   const resumption = cursor && { "last-event-id": cursor };
-  const own = { "accept": "text/event-stream", "event-stream-version": "2", ...resumption };
+  const own = { "accept": "text/event-stream", ...resumption };
   const read = async (response: Incoming) => {
     const mismatch = gateways.checkCluster(link, response.status, clusterId(response.header(CLUSTER_HEADER)));
     const isStream = response.status === 200 && mediaType(response) === "text/event-stream";
@@ -169,11 +172,6 @@ async function connect(
     if (request.signal?.aborted) gateways.leave(link);
     throw error;
   });
-  if (!("retryAfterMs" in response)) return response;
-
-  // Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
-  const position = cursor?.match(/^(\d+-\d+)-[0-9a-f]{64}$/)?.[1];
-  if (response.body.code !== "bad_cursor" || !position) throw new TurnedAway(response);
-  console.warn("raftbank: the gateway is too old to check the cursor's block hash: resuming by height alone");
-  return connect(gateways, link, request, position, timeoutMs);
+  if ("retryAfterMs" in response) throw new TurnedAway(response);
+  return response;
 }

@@ -2,7 +2,7 @@
 export { Bank } from "./bank.js";
 export { BankError, type ErrorCode, IdReused, NotExecuted, Refused, Unknown, WrongUsage } from "./errors.js";
 export type {
-  Amount, BankOptions, BatchTransfer, CallOptions, Committed, EventOptions, LedgerEvent, Paged, Query, Schemas, Step,
-  Steps, When, WriteOptions,
+  Amount, BankOptions, BatchTransfer, CallOptions, Committed, EventOptions, EventStream, LedgerEvent, Paged, Query,
+  Schemas, Step, Steps, When, WriteOptions,
 } from "./types.js";
 export * from "./verify.js";

@@ -30,18 +30,50 @@ export const STEP_FIELDS: Record<keyof Steps, Fields> = {
 };
 
 const API_OPS: Record<string, string> = {
-  sweep: "draw", capture: "post", captureAll: "post", postAll: "post", refund: "reverse", refundAll: "reverse",
+  capture: "post", captureAll: "post", postAll: "post", refund: "reverse", refundAll: "reverse",
 };
 const RESERVED_HEADERS = new RegExp("^(accept|accept-encoding|authorization|connection|content-.*|event-stream-version"
   + "|expect|host|idempotency-key|last-event-id|raftbank-cluster|transfer-encoding|upgrade)$", "i");
 /** Leaving one of these out changes what is paid, or how often, so `undefined` does not count as left out. */
 const NEVER_UNDEFINED = ["amount", "step", "id", "final"];
+/** Leaving one of these out of a read selects everything, so an empty one does not count as left out. */
+const FILTERS = ["account", "amount", "by", "metadata", "prefix", "q"];
+const TLS_FIELDS = ["ca", "cert", "key"];
 /** Node fires a longer timer at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Copies the fields of a write or of one of its parts. */
 export function writeValues(input: unknown, fields: Fields): Values {
   return values(input, fields, NEVER_UNDEFINED);
+}
+
+/** Copies the options of a read. */
+export function readValues(options: unknown, fields: Fields): Values {
+  const input = options === undefined ? {} : options;
+  for (const name of FILTERS) {
+    if (isObject(input) && name in input && Object.hasOwn(fields, name) && isEmpty(input[name])) {
+      throw new TypeError(`${name} is empty. Pass a value, or omit ${name} to include everything. Nothing was sent`);
+    }
+  }
+  const query = values(input, { ...fields, ...CALL_FIELDS });
+  for (const [name, value] of Object.entries(query)) {
+    if (isString(value) && isEmpty(value)) throw invalid(name, "a non-empty string", value);
+  }
+  return query;
+}
+
+/** Copies the options of a read whose `at`, `from` and `to` take a day, a time or a height. */
+export function reportValues(options: unknown, fields: Fields): Values {
+  const query = readValues(options, fields);
+  for (const name of ["at", "from", "to"]) {
+    const when = query[name];
+    if (typeof when === "number") query[name] = `block:${when}`;
+    if (isDate(when) && looksLikeDay(when)) {
+      throw new TypeError(`${name} is a Date at midnight, which is an instant and not a day. Pass a day as a string `
+        + 'such as "2026-11-30", or the instant as its toISOString(). Nothing was sent');
+    }
+  }
+  return query;
 }
 
 /** Copies the fields that `input` has. Throws if one is missing, unknown or of the wrong type. */
@@ -137,7 +169,8 @@ function checked(name: string, value: unknown, isRequired: boolean): unknown {
       expect(isObject(value), "a plain object of strings");
       return Object.fromEntries(Object.entries(value as Values).filter(([, each]) => each !== undefined).map(header));
     case "tls":
-      return expect(isObject(value), "an object such as { ca }");
+      return expect(isObject(value) && Object.keys(value).every((key) => TLS_FIELDS.includes(key)),
+        "an object with only ca, cert and key");
     // The string "false" is truthy.
     case "dry_run":
     case "final":
@@ -184,6 +217,20 @@ function header([name, value]: [string, unknown]): [string, string] {
   if (!isString(value) || !/^[ -~]*$/.test(value)) throw fail("must be a string of printable ASCII");
   if (RESERVED_HEADERS.test(name)) throw fail("is reserved for the client");
   return [name.toLowerCase(), value];
+}
+
+/** Metadata is also empty if one of its values is. */
+function isEmpty(value: unknown): boolean {
+  if (isString(value)) return value.trim() === "";
+  if (!isObject(value) && !Array.isArray(value)) return value === undefined || value === null;
+  const items = Object.values(value);
+  return items.length === 0 || items.some((item) => isString(item) && isEmpty(item));
+}
+
+/** `new Date("2026-11-30")` is midnight in UTC, and `new Date(2026, 10, 30)` is local. `new Date(0)` names no day. */
+function looksLikeDay(date: Date): boolean {
+  const ms = date.getTime();
+  return ms !== 0 && (ms === new Date(ms).setUTCHours(0, 0, 0, 0) || ms === new Date(ms).setHours(0, 0, 0, 0));
 }
 
 function isString(value: unknown): value is string {

@@ -1,15 +1,17 @@
 // The reads of `Bank`: balances, histories, searches, exports and the chain.
 import { Client } from "./client.js";
-import { NotExecuted, WrongUsage } from "./errors.js";
+import { NotExecuted } from "./errors.js";
 import { QUERIES } from "./generated/fields.js";
-import { CALL_FIELDS, type Fields, invalid, segment, type Values, values, without } from "./inputs.js";
-import type { BankOptions, CallOptions, EventOptions, LedgerEvent, Paged, Query, Schemas, When } from "./types.js";
+import { type Fields, invalid, readValues, reportValues, segment, type Values, without } from "./inputs.js";
+import type { BankOptions, CallOptions, EventOptions, EventStream, Paged, Query, Schemas, When } from "./types.js";
 
 const PAGE_MAX = 1_000;
-/** A last signature of a witness: a key ID, a time and an Ed25519 signature. A member's has no time. */
-const COSIGNED = / \S{104}\n*$/;
 
-/** Reads. `at`, `from` and `to` take a value date, a time or a block height; ranges include both ends. */
+/**
+ * Reads. `at`, `from` and `to` take a value date, a time or a block height; ranges include both ends.
+ *
+ * A filter such as `account` may be omitted, but must not be `undefined`, `null` or empty.
+ */
 export class Reports {
   /** @internal */
   protected readonly client: Client;
@@ -23,16 +25,12 @@ export class Reports {
   /** An account's balance as it was `at`. */
   balance(account: string, options: CallOptions & { at: When | undefined }): Promise<Schemas["BalanceThenBody"]>;
   async balance(account: string, options: CallOptions & { at?: When } = {}): Promise<unknown> {
-    const query = queryOf(options, { at: false });
-    const body = await this.client.read(accountPath(account), query);
-    // A 0.2.0 gateway ignores `at`.
-    if (query.at !== undefined && "available" in body) throw tooOld("report past balances");
-    return body;
+    return this.#get(accountPath(account), options, { at: false });
   }
 
   /** The accounts, ordered by name. With `at`, the trial balance at that point. */
   accounts(options?: Query<"list">): Paged<Schemas["AccountBody"], Schemas["AccountsPage"]> {
-    return this.#paged("accounts", "accounts", { limit: PAGE_MAX, ...queryOf(options, QUERIES.list) });
+    return this.#paged("accounts", "accounts", { limit: PAGE_MAX, ...reportValues(options, QUERIES.list) });
   }
 
   /** The sums of the positive and of the negative balances under a `prefix`, by asset. */
@@ -47,7 +45,7 @@ export class Reports {
 
   /** The open holds, earliest expiry first. */
   holds(options?: Query<"list_holds">): Paged<Schemas["HoldBody"], Schemas["HoldsPage"]> {
-    return this.#paged("holds", "pending", queryOf(options, QUERIES.list_holds));
+    return this.#paged("holds", "pending", reportValues(options, QUERIES.list_holds));
   }
 
   /** A hold, whether it is open or has ended. */
@@ -57,7 +55,7 @@ export class Reports {
 
   /** An account's history, oldest first by default, including refused requests. */
   history(account: string, options?: Query<"history">): Paged<Schemas["PostingBody"], Schemas["HistoryPage"]> {
-    const query = { limit: PAGE_MAX, ...queryOf(options, QUERIES.history) };
+    const query = { limit: PAGE_MAX, ...reportValues(options, QUERIES.history) };
     return this.#paged(`${accountPath(account)}/history`, "postings", query);
   }
 
@@ -68,21 +66,21 @@ export class Reports {
 
   /** A statement of any length. There is at least one page, and each has the totals of the whole statement. */
   statementPages(account: string, options?: Query<"statement">): AsyncGenerator<Schemas["StatementBody"], void> {
-    const query = { limit: PAGE_MAX, ...queryOf(options, QUERIES.statement) };
+    const query = { limit: PAGE_MAX, ...reportValues(options, QUERIES.statement) };
     return this.#paged<unknown, Schemas["StatementBody"]>(`${accountPath(account)}/statement`, "postings", query)
       .pages();
   }
 
   /** Money in and out of the accounts under a `prefix`, by account, day, month or counterpart. */
   turnover(options?: Query<"turnover">): Paged<Schemas["TurnoverRowBody"], Schemas["TurnoverBody"]> {
-    return this.#paged("turnover", "rows", queryOf(options, QUERIES.turnover));
+    return this.#paged("turnover", "rows", reportValues(options, QUERIES.turnover));
   }
 
   /** The requests that match every criterion, newest first, including refused ones. A page can be empty. */
   search(
     options?: Omit<Query<"search">, "meta"> & { metadata?: Record<string, string> },
   ): Paged<Schemas["SearchHit"], Schemas["SearchResults"]> {
-    const { metadata = {}, ...query } = queryOf(options, { ...without(QUERIES.search, "meta"), metadata: false });
+    const { metadata = {}, ...query } = reportValues(options, { ...without(QUERIES.search, "meta"), metadata: false });
     const meta = Object.entries(metadata as Values).map(([key, value]) => {
       if (key.includes(":")) throw invalid("a metadata key", "free of colons", key);
       return `${key}:${value}`;
@@ -92,7 +90,7 @@ export class Reports {
 
   /** The journal or the chain as `bankctl export` writes it, up to 500 MiB. A download that breaks off is retried. */
   async export(options: Omit<Query<"export_journal">, "framed">): Promise<string> {
-    const query = queryOf(options, without(QUERIES.export_journal, "framed"));
+    const query = { ...reportValues(options, without(QUERIES.export_journal, "framed")), framed: true };
     return (await this.client.read("export", query, "file")).text as string;
   }
 
@@ -113,24 +111,22 @@ export class Reports {
 
   /** Proof of a request or, with `account`, of all of that account's movements in it. Pass it to `verify`. */
   async receipt(id: string, options?: Query<"receipt">): Promise<Schemas["ReceiptBody"]> {
-    // An `undefined` account would disclose the whole request.
-    values(options ?? {}, { ...QUERIES.receipt, ...CALL_FIELDS }, ["account"]);
-    return this.#proof(`requests/${segment("id", id)}/receipt`, "receipt", options, QUERIES.receipt);
+    return this.#proof(`requests/${segment("id", id)}/receipt`, options, QUERIES.receipt);
   }
 
   /** Proof of an account's balance, now or after the block `at`. Pass it to `verify`. */
   async proof(account: string, options?: Query<"proof">): Promise<Schemas["BalanceProofBody"]> {
-    return this.#proof(`${accountPath(account)}/proof`, "proof", options, QUERIES.proof);
+    return this.#proof(`${accountPath(account)}/proof`, options, QUERIES.proof);
   }
 
   /** The latest head of the chain that a quorum has signed. */
   checkpoint(options?: Query<"checkpoint">): Promise<Schemas["CheckpointBody"]> {
-    return this.#proof("checkpoint", "note", options, QUERIES.checkpoint);
+    return this.#proof("checkpoint", options, QUERIES.checkpoint);
   }
 
   /** Proof that the latest checkpoint extends the one of size `old`. */
   consistency(options: Query<"consistency">): Promise<Schemas["ConsistencyBody"]> {
-    return this.#proof("consistency", "proof", options, QUERIES.consistency);
+    return this.#proof("consistency", options, QUERIES.consistency);
   }
 
   /** The public keys of today's members. They are the trust anchor of `verify`, so confirm them and store them. */
@@ -141,14 +137,13 @@ export class Reports {
   /** The keys file with every change of members and the gateway's witnesses. It also verifies old proofs. */
   async keyHistory(options?: CallOptions): Promise<string> {
     const { history } = await this.keys(options);
-    if (history === undefined) throw new WrongUsage("this gateway is too old to give the keys' history", "unsupported");
-    if (history === null) throw new NotExecuted("the gateway does not have the keys' history yet; retry", "lagging");
+    if (!history) throw new NotExecuted("the gateway does not have the keys' history yet; retry", "lagging");
     return history;
   }
 
   /** The blocks, in order. */
   blocks(options?: Query<"blocks">): Paged<Schemas["BlockBody"], Schemas["BlocksPage"]> {
-    return this.#paged("blocks", "blocks", queryOf(options, QUERIES.blocks), "from");
+    return this.#paged("blocks", "blocks", readValues(options, QUERIES.blocks), "from");
   }
 
   /** The block at a height. */
@@ -168,8 +163,8 @@ export class Reports {
    * Throws `WrongUsage` with the code `unknown_cursor` if `after` is not in this ledger, as after a restore.
    * A client that was running before the restore throws `NotExecuted` with the code `other_cluster` instead.
    */
-  events(options?: EventOptions): AsyncGenerator<LedgerEvent, void> {
-    const query = queryOf(options, { ...QUERIES.events, after: false, silence_ms: false });
+  events(options?: EventOptions): EventStream {
+    const query = readValues(options, { ...QUERIES.events, after: false, silence_ms: false });
     const { after } = query;
     if (after === undefined) return this.client.events(query);
     // An empty cursor comes from a file that was cut off, and must not replay every event.
@@ -178,15 +173,12 @@ export class Reports {
   }
 
   async #get<T>(path: string, options: unknown, fields: Fields = {}): Promise<T> {
-    return (await this.client.read(path, queryOf(options, fields))) as T;
+    return (await this.client.read(path, reportValues(options, fields))) as T;
   }
 
-  async #proof<T>(path: string, textField: string, options: unknown, fields: Fields): Promise<T> {
-    const query = queryOf(options, fields);
-    const body = await this.client.read(path, query);
-    // A gateway up to 0.3.0 ignores the parameter.
-    if (query.witnessed && !COSIGNED.test(String(body[textField]))) throw tooOld("issue witnessed proofs");
-    return body as T;
+  /** The `at` of a proof is always a height. */
+  async #proof<T>(path: string, options: unknown, fields: Fields): Promise<T> {
+    return (await this.client.read(path, readValues(options, fields))) as T;
   }
 
   #paged<Item, Page>(path: string, itemsField: string, query: Values, cursorField = "after"): Paged<Item, Page> {
@@ -212,14 +204,6 @@ export class Reports {
   }
 }
 
-function queryOf(options: unknown, fields: Fields): Values {
-  return values(options ?? {}, { ...fields, ...CALL_FIELDS });
-}
-
 function accountPath(account: string): string {
   return `accounts/${segment("account", account)}`;
-}
-
-function tooOld(ability: string): WrongUsage {
-  return new WrongUsage(`this gateway is too old to ${ability}`, "unsupported");
 }

@@ -12,9 +12,8 @@ export function post(path: string, body: string, isDryRun: boolean): Request {
 }
 
 /** Serialised once, so that every attempt is the same request even if the caller changes its objects. */
-export function encoded(body: Values, id: string, isDryRun: boolean): string {
-  // A 0.2.0 gateway would ignore `?dry_run=true` and pay. It does reject a field that it does not know.
-  const json = JSON.stringify(isDryRun ? { ...body, metadata: body.metadata ?? {} } : body);
+export function encoded(body: Values, id: string): string {
+  const json = JSON.stringify(body);
   if (byteLength(json) <= BODY_BYTES_MAX) return json;
   throw new WrongUsage(`the request exceeds ${BODY_BYTES_MAX >> 10} KiB`, "bad_body", { id });
 }

@@ -115,14 +115,13 @@ async function readObject(response: Incoming): Promise<Values> {
   }
 }
 
-/** A journal that is cut off still looks valid, and a proxy can end it regularly, even within its first line. */
+/** A journal that is cut off still looks valid, and a proxy can end such a response regularly. */
 async function readFile(response: Incoming): Promise<Values> {
   if (!FILE_TYPES.includes(mediaType(response))) throw new Error(`expected an export, got "${mediaType(response)}"`);
   const text = await readText(response, FILE_BYTES_MAX);
-  if (!FRAME_BEGIN.startsWith(text.slice(0, FRAME_BEGIN.length))) return { text };
   const start = text.indexOf("\n") + 1;
   const last = FRAME_END + text.slice(FRAME_BEGIN.length, start);
-  if (start === 0 || !text.endsWith(last)) throw new Error("the response was cut off");
+  if (!text.startsWith(FRAME_BEGIN) || start === 0 || !text.endsWith(last)) throw new Error("the response was cut off");
   return { text: text.slice(start, -last.length) };
 }
 

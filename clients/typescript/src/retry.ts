@@ -4,7 +4,7 @@ import type { Gateways } from "./gateways.js";
 import type { Link, Request } from "./link.js";
 import { isRejection, isStale, isTemporary, type Response, rowsOf, statusLine } from "./response.js";
 import { REJECTED_MS, Schedule } from "./schedule.js";
-import { NoResponse, NotSent, Untrusted } from "./transport.js";
+import { NoResponse, NotSent, TwoClusters, Untrusted } from "./transport.js";
 import { sleep } from "./waiting.js";
 import { DEAD_MS, Watched } from "./watch.js";
 
@@ -150,6 +150,7 @@ export class Retries {
     if (wasSlow || now >= this.#deadline) this.gateways.slowAt = now;
     if (result instanceof Error) {
       const isFinal = this.#lost(attempt, result);
+      if (isFinal) this.#abandon();
       for (const call of calls) call.lost(result, isFinal);
     } else if (isStale(attempt.request, result)) {
       this.#stale = result;
@@ -180,6 +181,7 @@ export class Retries {
 
   /** Returns whether the error is final, so that no other gateway needs to be heard. */
   #lost({ link, startedAt }: Watched, error: Error): boolean {
+    if (error instanceof TwoClusters) return true;
     if (error instanceof Untrusted) return this.schedule.rejected(link, error.message) && this.#running.size === 0;
     this.schedule.pause(link);
     // An abort counts too: with short-lived signals, a gateway that hangs would otherwise get every call.
@@ -193,7 +195,7 @@ export class Retries {
   /** Returns whether the response is final. */
   #responded({ link, startedAt }: Watched, response: Response): boolean {
     const { status, retryAfterMs } = response;
-    // This gateway may be outdated, while another has answered the read or may still execute the write.
+    // One gateway must not fail a call that another gateway has answered, or may still execute.
     const isDisputed = this.#stale !== undefined || [...this.#running.keys()].some((each) => each.isSent);
     if (isRejection(response) || (isDisputed && [400, 403, 404].includes(status))) {
       return this.schedule.rejected(link, statusLine(response)) && this.#running.size === 0;

@@ -11,6 +11,11 @@ export class Untrusted extends NotSent {
   override readonly name = "Untrusted";
 }
 
+/** Nor will any other write: the gateways serve different clusters, and the application has chosen none. */
+export class TwoClusters extends NotSent {
+  override readonly name = "TwoClusters";
+}
+
 /** The request may have reached the gateway, but no complete response came back. */
 export class NoResponse extends Error {
   override name = "NoResponse";

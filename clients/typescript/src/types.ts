@@ -15,8 +15,8 @@ export interface BankOptions {
   url: string | readonly string[];
   token: string;
   /**
-   * The id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client. Default: the
-   * first cluster that the client reaches.
+   * The id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client. Without it,
+   * the client stays with the first cluster that it reaches, and refuses to write if its gateways serve different ones.
    */
   cluster?: string | undefined;
   /** How long a call retries. Default: 30,000. */
@@ -112,11 +112,20 @@ export interface EventOptions extends CallOptions {
   /** Without `after`, the block to start at. Default: 0. */
   from?: number | undefined;
   /** Only the events that concern this account. */
-  account?: string | undefined;
+  account?: string;
   /** If false, ends once it has caught up, and throws `NotExecuted` if it cannot. */
   follow?: boolean | undefined;
   /** Replaces a connection that is silent for this long. Keep-alives come every 10 seconds. Default: 30,000. */
   silence_ms?: number | undefined;
+}
+
+/** Iterates over events. */
+export interface EventStream extends AsyncGenerator<LedgerEvent, void> {
+  /**
+   * The position to pass as `after`: behind the last event returned, or where the stream has caught up. Store it after
+   * a loop with `follow: false`, so that the next poll skips the blocks that had no event for you.
+   */
+  readonly cursor: string | undefined;
 }
 
 /** A request, a step of a committed transaction, or an expired hold. */

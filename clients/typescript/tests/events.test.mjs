@@ -20,16 +20,25 @@ test("only whole events move the cursor", async (t) => {
   assert.deepEqual(cursors(seen), [undefined, "1-9", "1-9", "2-0", "2-0"]);
 });
 
+test("the stream's cursor follows each event, and then the end", async (t) => {
+  const { bank } = await serve(t, ending(`${event(2)}id: 9-9\n${CAUGHT_UP}`));
+  const events = bank.events({ after: "1-0", follow: false });
+  for (const cursor of ["1-0", "2-0", "9-9"]) {
+    assert.equal(events.cursor, cursor);
+    await events.next();
+  }
+});
+
 test("a silent connection is replaced", async (t) => {
   const { bank } = await serve(t, idle(":\n\n"), ending(event(1) + CAUGHT_UP));
   assert.equal((await all(bank.events({ silence_ms: 200 }))).length, 1);
 });
 
-test("the cursor's hash is dropped only for a gateway that cannot read it", async (t) => {
+test("the cursor's hash is never dropped", async (t) => {
   const { bank, seen } = await serve(t, problem(400, "bad_cursor"), problem(400, "unknown_cursor"));
   const after = `7-0-${"ab".repeat(32)}`;
-  for (const _ of [1, 2]) await assert.rejects(bank.events({ after }).next(), { code: "unknown_cursor" });
-  assert.deepEqual(cursors(seen), [after, "7-0", after]);
+  for (const code of ["bad_cursor", "unknown_cursor"]) await assert.rejects(bank.events({ after }).next(), { code });
+  assert.deepEqual(cursors(seen), [after, after]);
 });
 
 test("close, abort and return end a stream that is idle, connecting or pausing", async (t) => {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { Bank } from "raftbank";
 
-import { committed, PAYMENT, serve } from "./server.mjs";
+import { committed, json, PAYMENT, serve } from "./server.mjs";
 
 const ACCOUNTS = { from: "ada", to: "shop" };
 const STEPS = {
@@ -80,6 +80,47 @@ test("other mistakes that would change a payment", async (t) => {
   await assert.rejects(bank.balance(undefined), TypeError);
   assert.throws(() => bank.events({ after: "" }), TypeError);
   assert.deepEqual(seen, []);
+});
+
+test("a sweep is a step of its own", async (t) => {
+  const { bank, seen } = await serve(t, committed);
+  for (const call of aloneAndAsStep(bank, { sweep: ACCOUNTS })) await call({});
+  assert.deepEqual(seen.map(({ body }) => body.steps[0].op), ["sweep", "sweep"]);
+});
+
+test("an empty filter or an unknown option reads nothing", async (t) => {
+  const { bank, seen } = await serve(t, json(200, { next: null }));
+  const filters = {
+    holds: ["account"], events: ["account"], accounts: ["prefix"], totals: ["prefix"], turnover: ["prefix", "account"],
+    search: ["q", "account", "amount", "by", "metadata"],
+  };
+  const reads = Object.entries(filters).map(([method, names]) => [async (options) => bank[method](options), names]);
+  reads.push([(options) => bank.receipt("p", options), ["account"]]);
+  for (const [read, names] of reads) {
+    for (const name of names) {
+      for (const empty of [undefined, null, "", " ", [], {}]) {
+        await assert.rejects(read({ [name]: empty }), { name: "TypeError", message: RegExp(`omit ${name}`) });
+      }
+    }
+    for (const options of [null, "ada", { acount: "ada" }]) await assert.rejects(read(options), TypeError);
+  }
+  assert.throws(() => bank.search({ metadata: { order: "" } }), TypeError);
+  assert.throws(() => bank.history("ada", { after: "" }), TypeError);
+  await assert.rejects(bank.balance("ada", { at: "" }), TypeError);
+  assert.throws(() => new Bank({ url: "https://127.0.0.1", token: "secret", tls: { CA: "" } }), TypeError);
+  assert.deepEqual(seen, []);
+});
+
+test("heights, days and instants are told apart", async (t) => {
+  const { bank, seen } = await serve(t, json(200, { next: null }));
+  for (const to of [new Date("2026-11-30"), new Date(2026, 10, 30)]) {
+    await assert.rejects(bank.statement("ada", { to }), /not a day/);
+  }
+  await bank.statement("ada", { from: 2027, to: new Date("2026-11-30T12:34:56Z") });
+  await bank.proof("ada", { at: 2027 });
+  await bank.blocks({ from: 2027 }).pages().next();
+  const queries = seen.map(({ url }) => decodeURIComponent(url.split("?")[1]));
+  assert.deepEqual(queries, ["from=block:2027&to=2026-11-30T12:34:56.000Z", "at=2027", "from=2027"]);
 });
 
 test("the constructor refuses to expose the token", () => {

@@ -27,6 +27,9 @@ export function describe() {
     if (type.isUnion()) return type.types.flatMap((each) => formsOf(each, path, depth));
     const isObject = type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection);
     if (!isObject) return [`${path}: ${checker.typeToString(type)}`];
+    if (type.symbol?.name === "EventStream") {
+      return [`${path}.cursor`, ...formsOf(type.getBaseTypes()[0], path, depth)];
+    }
     if (/^(Promise|AsyncGenerator|Paged|(Readonly)?Array)$/.test(type.symbol?.name)) {
       return [`${path}: ${type.symbol.name}`, ...formsOf(checker.getTypeArguments(type)[0], `${path}[]`, depth)];
     }

@@ -37,7 +37,7 @@ test("reads and dry runs are never unknown, and reads are never declined", async
   const unknown = problem(504, "timeout", LATER);
   const { bank, seen } = await serve(t, unknown, unknown, problem(422, "upgrade_required"));
   await assert.rejects(bank.transfer({ ...PAYMENT, dry_run: true }), { name: "NotExecuted" });
-  assert.deepEqual([seen[0].url, seen[0].body.metadata], ["/v1/transfers?dry_run=true", {}]);
+  assert.equal(seen[0].url, "/v1/transfers?dry_run=true");
   await assert.rejects(bank.period(), { name: "NotExecuted" });
   await assert.rejects(bank.receipt("x"), { name: "WrongUsage" });
 });
@@ -74,25 +74,15 @@ test("a batch is split, and only its open rows are resent", async (t) => {
   assert.deepEqual(second.seen.map(({ body }) => body.transfers.length), [998, 1]);
 });
 
-test("an export is whole or retried, and an older gateway gets no frame", async (t) => {
+test("an export is whole or retried", async (t) => {
   const framed = "; raftbank begin 7\na,b\n; raftbank end 7\n";
   const cut = [0, 5, 23, undefined].map((end) => raw(200, "text/csv", framed.slice(0, end)));
-  const { bank, seen } = await serve(t, ...cut, problem(400, "bad_request"), raw(200, "text/csv", "old\n"));
+  const { bank } = await serve(t, raw(200, "text/plain", "a proxy's page\n"), ...cut);
   assert.equal(await bank.export({ format: "csv" }), "a,b\n");
-  assert.equal(await bank.export({ format: "csv" }), "old\n");
-  assert.equal(seen.at(-1).url, "/v1/export?format=csv");
-});
-
-test("what an older gateway leaves out or ignores is an error", async (t) => {
-  const { bank } = await serve(t, json(200, { id: "x", available: "1", receipt: "— n1 c2ln\n" }));
-  await assert.rejects(bank.draw(PAYMENT), { name: "Unknown" });
-  await assert.rejects(bank.balance("ada", { at: 0 }), { code: "unsupported" });
-  await assert.rejects(bank.receipt("x", { witnessed: true }), { code: "unsupported" });
 });
 
 test("the keys' history is never missing from a success", async (t) => {
-  const { bank } = await serve(t, json(200, { keys: "k" }), json(200, { history: null }), json(200, { history: "h" }));
-  await assert.rejects(bank.keyHistory(), { name: "WrongUsage", code: "unsupported" });
+  const { bank } = await serve(t, json(200, { history: null }), json(200, { history: "h" }));
   await assert.rejects(bank.keyHistory(), { name: "NotExecuted", code: "lagging" });
   assert.equal(await bank.keyHistory(), "h");
 });

@@ -18,6 +18,7 @@ export async function use(bank: Bank, maybe: string | undefined, error: unknown)
   steps.push({ op: "draw", from: "ada", to: "shop" });
   // @ts-expect-error A misspelt code.
   if (error instanceof Refused && error.code === "insufficient_fund") return [];
+  bank.events({ after: bank.events({ follow: false }).cursor });
   if (error instanceof Unknown) return [error.id];
   for await (const page of bank.history("ada", { order: "desc" }).pages()) bank.history("ada", { after: page.next });
   return [stale, effects.length, balances.ada, (await bank.balance("ada")).available];
