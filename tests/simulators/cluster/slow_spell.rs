@@ -46,6 +46,10 @@ impl SlowSpell for World {
 
     fn switch_off(&mut self, node: NodeId) {
         self.power_cut(node);
+        // A client would wait for this node until its own timeout, and the cluster might have nothing to commit.
+        if let Some(other) = self.voter_ids().into_iter().find(|voter| *voter != node) {
+            self.redirect_clients(node, other);
+        }
     }
 
     fn switch_on(&mut self, node: NodeId) {

@@ -58,7 +58,7 @@ fn regression_seeds_pass() {
     let failed_once =
         [9_912_793, 61_400_569, 61_402_838, 73_100_001, 92_000_130, 92_001_197, 301_523_871, 301_524_670, 181_074_122];
     let on_raft = [&SEEDS_WITHOUT_ARCHIVE[..], &failed_once].concat();
-    let on_paxos = [122_259_666, 122_265_003, 733_105_146, 862_655_460];
+    let on_paxos = [122_259_666, 122_265_003, 733_105_146, 862_655_460, 298_283_373];
     // Changes to the messages have shifted the older seeds' schedules, so those seeds now act as random ones.
     let count = if raftbank_tests::long() { usize::MAX } else { 1 };
     for (engine, seeds) in [(Engine::Raft, &on_raft[..]), (Engine::Paxos, &on_paxos)] {

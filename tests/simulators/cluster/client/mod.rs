@@ -124,6 +124,14 @@ impl World {
         }
     }
 
+    /// Sends the commands that wait for a node to another one.
+    pub(super) fn redirect_clients(&mut self, from: NodeId, to: NodeId) {
+        let commands = self.clients.iter_mut().filter_map(|client| client.command.as_mut());
+        for command in commands.filter(|command| command.node == from) {
+            command.node = to;
+        }
+    }
+
     pub(super) fn client_acts(&mut self, at: usize) -> Result<(), Violation> {
         let pauses_us = self.clients[at].pauses_us;
         let pause_us = self.kernel.rng.range(pauses_us / 2, pauses_us * 2);
