@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use raftbank_ledger::{
-    Archived, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId, Returned,
+    Archived, Day, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId, Returned,
 };
 use raftbank_query::Position;
 
@@ -102,7 +102,10 @@ impl View {
             record: match is_hold_step {
                 true => IdRecord::of_hold_step(height, index),
                 false => {
-                    let local_date = LocalDate::of(request.date, time_ms);
+                    // The parent matters only for an earlier date, so most lookups are spared its header.
+                    let is_earlier = request.date.is_some_and(|date| date < Day::of(time_ms));
+                    let parent_ms = if is_earlier && height > 0 { self.header(height - 1)?.time_ms } else { 0 };
+                    let local_date = LocalDate::after(request.date, time_ms, parent_ms);
                     IdRecord { height, index, digest: request.digest(), outcome: *outcome, local_date }
                 }
             },

@@ -264,7 +264,8 @@ impl Indexer {
         let mut replay = self.replay.clone().ok_or_else(|| Error::Corrupt("block 0 is missing".to_owned()))?;
         // Block 0 was executed, not replayed, and left its ids in memory.
         for height in view.archived().unwrap_or(0) + 1..view.blocks {
-            replay.remember_ids(&view.decoded_block(height)?).map_err(broken(height))?;
+            let parent_ms = view.header(height - 1)?.time_ms;
+            replay.remember_ids(&view.decoded_block(height)?, parent_ms).map_err(broken(height))?;
         }
         view.finish(replay, on_progress)
     }

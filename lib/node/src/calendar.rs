@@ -1,4 +1,4 @@
-//! The ledger's time zone: the offset with which the leader dates payments, and its checks of requests that depend on it.
+//! The ledger's calendar: the day with which the leader dates payments, and its checks of requests that depend on it.
 //!
 //! Only the applied state counts, so a new zone is in force once its block has committed.
 
@@ -6,10 +6,10 @@ use raftbank_api::settings::{CalendarReply, PERIOD_NOT_PAST, UNKNOWN_TIME_ZONE};
 use raftbank_api::{ApiError, FailKind, NodeReply};
 use raftbank_ledger::{Day, Operation, Request, TIME_ZONE_KEY};
 
-use crate::health::clocks::format_duration;
 use crate::node::Node;
 
-/// A shorter lead of ledger time over the clocks is over before anybody could act on a warning.
+/// With a longer lead of ledger time, payments are dated by the clocks. A shorter one may be ordinary skew, which must
+/// not take the date back just after midnight.
 pub const FAR_AHEAD_MS: u64 = 600_000;
 
 /// Whether [`Node::calendar_objection`] concerns this request.
@@ -22,38 +22,27 @@ pub(crate) fn depends_on_calendar(request: &Request) -> bool {
 }
 
 impl Node {
-    /// The UTC offset for a block of this time. `None` without a zone, or with one that only a later version knows:
-    /// payments then go on with the UTC day, and [`Node::calendar`] reports it.
-    pub(crate) fn utc_offset_s(&self, time_ms: u64) -> Option<i32> {
-        let state = self.chain.state();
-        self.offset_of(state.value(TIME_ZONE_KEY)?, time_ms.max(state.tip().time_ms))
+    /// The date that the leader gives to undated payments when its clocks show `clock_ms`, unless the block's own day
+    /// in UTC will do. With a zone that only a later version knows, it uses UTC, and [`Node::calendar`] reports that.
+    pub(crate) fn default_date(&self, clock_ms: u64) -> Option<Day> {
+        let now_ms = self.present_ms(clock_ms);
+        let zone = self.chain.state().value(TIME_ZONE_KEY);
+        match zone.and_then(|zone| self.offset_of(zone, now_ms)) {
+            Some(offset_s) => Some(Day::local(now_ms, offset_s)),
+            None => Some(Day::of(now_ms)).filter(|day| *day < Day::of(self.chain.newest_time_ms())),
+        }
     }
 
-    /// The day of the next block, in the ledger's zone.
+    /// The day of the next payment, in the ledger's zone.
     pub fn today(&self) -> Day {
-        let time_ms = self.next_block_time_ms();
-        Day::local(time_ms, self.utc_offset_s(time_ms).unwrap_or(0))
-    }
-
-    /// The warning that writes get while ledger time is far ahead of the members' clocks.
-    pub fn future_date_warning(&self) -> Option<String> {
-        let time_ms = self.chain.state().tip().time_ms;
-        let lead_over = |clock_ms: u64| time_ms.checked_sub(clock_ms).filter(|lead_ms| *lead_ms > FAR_AHEAD_MS);
-        // Every write comes here, so the quorum's clocks are sorted only if this node's own clock gives a reason.
-        lead_over(self.cx.wall_ms())?;
-        let lead_ms = lead_over(self.peers.quorum_clock_ms(&self.cx)?)?;
-        Some(format!(
-            "ledger time is {} ahead of the members' clocks, so payments can get a future date: without a value date, \
-             they are dated {}. Tell the operator (runbook.md, Ledger time is in the future)",
-            format_duration(lead_ms),
-            self.today()
-        ))
+        let clock_ms = self.expected_clock_ms();
+        self.default_date(clock_ms).unwrap_or_else(|| Day::of(self.present_ms(clock_ms)))
     }
 
     /// The response to `Calendar`.
     pub(crate) fn calendar(&self) -> NodeReply {
         let state = self.chain.state();
-        let time_ms = self.next_block_time_ms();
+        let time_ms = self.present_ms(self.expected_clock_ms());
         let mut reply = CalendarReply::default();
         reply.today = Day::of(time_ms).number();
         if let Some(zone) = state.value(TIME_ZONE_KEY) {
@@ -76,10 +65,14 @@ impl Node {
         })
     }
 
-    /// The ledger's own rule knows only the day in UTC.
+    /// The ledger's own rule knows only the day in UTC, and only by ledger time.
     fn objection_to_closing(&self, through: Day) -> Option<ApiError> {
-        let zone = self.chain.state().value(TIME_ZONE_KEY)?;
-        let time_ms = self.next_block_time_ms();
+        let time_ms = self.present_ms(self.expected_clock_ms());
+        let Some(zone) = self.chain.state().value(TIME_ZONE_KEY) else {
+            let is_open = (Day::of(time_ms)..Day::of(self.chain.newest_time_ms())).contains(&through);
+            let message = format!("{through} has not ended by the members' clocks, so it cannot be closed yet");
+            return is_open.then(|| ApiError::new(FailKind::Refused, PERIOD_NOT_PAST, message));
+        };
         let Some(offset_s) = self.offset_of(zone, time_ms) else { return Some(unknown_zone(zone)) };
         let zone = String::from_utf8_lossy(zone);
         let message = if through >= Day::local(time_ms, offset_s) {
@@ -96,11 +89,18 @@ impl Node {
         (self.cx.config().utc_offset_s)(std::str::from_utf8(zone).ok()?, time_ms)
     }
 
-    fn next_block_time_ms(&self) -> u64 {
-        let expected_ms = self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx);
-        // A learner that reaches no voter has only its own clock.
-        let expected_ms = if expected_ms == 0 { self.cx.wall_ms() } else { expected_ms };
-        expected_ms.max(self.chain.state().tip().time_ms)
+    pub(crate) fn expected_clock_ms(&self) -> u64 {
+        self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx)
+    }
+
+    /// Ledger time never goes back, so it stands still in the future after a quorum's clocks have run ahead. The clocks
+    /// then know the present better, unless they show a time before the ledger began.
+    fn present_ms(&self, clock_ms: u64) -> u64 {
+        // A node that reaches no quorum has only its own clock.
+        let clock_ms = if clock_ms == 0 { self.cx.wall_ms() } else { clock_ms };
+        let ledger_ms = self.chain.newest_time_ms();
+        let believed = self.chain.state().genesis_ms()..ledger_ms.saturating_sub(FAR_AHEAD_MS);
+        if believed.contains(&clock_ms) { clock_ms } else { clock_ms.max(ledger_ms) }
     }
 }
 

@@ -1,8 +1,10 @@
-//! Ledger time in the future: the warnings, and the runbook's way out.
+//! Ledger time in the future: payments get their true day, and the runbook's way out works.
 
 use std::fs;
 use std::process::Command;
 
+use raftbank_ledger::Day;
+use raftbank_os::time::now_ms;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::Gateway;
 use serde_json::json;
@@ -28,7 +30,7 @@ fn init_refuses_a_genesis_time_in_the_future() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn payments_warn_after_a_wrong_clock_until_the_ledger_is_restored() {
+async fn payments_get_their_true_day_after_a_wrong_clock_and_a_restore_undoes_it() {
     let found =
         Command::new("find").args(["/usr/lib", "-name", "libfaketimeMT.so.1", "-print", "-quit"]).output().unwrap();
     let library = String::from_utf8(found.stdout).unwrap();
@@ -49,17 +51,22 @@ async fn payments_warn_after_a_wrong_clock_until_the_ledger_is_restored() {
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
 
-    let warns = |text: &str| assert!(text.contains("get a future date"), "{text}");
-    warns(&run(&ctl, "transfer a0 a1 2 --dry-run").to_string());
-    assert_eq!(run(&ctl, "period close 2019-12-31 --dry-run").get("warnings"), None, "it would read as a no-op");
-    warns(&run(&ctl, "transfer a0 a1 2 --id after").to_string());
-    warns(&format!("{:?}", ctl.run(&["statement", "a1"]).unwrap()));
-    warns(&format!("{:?}", ctl.run_with(&["transfer", "--batch", "-"], b"a0,a1,3,row\n").unwrap()));
+    let day_of = |id: &str| Day::parse(run(&ctl, &format!("show {id}"))["date"].as_str().expect(id)).unwrap();
+    let first_day = Day::of(now_ms());
     let gateway = Gateway::start(&cluster).await.unwrap();
     let token = gateway.token(&["add", "app", "--role", "pay"]).unwrap();
     let batch = json!({ "transfers": [{ "id": "http", "from": "a0", "to": "a1", "amount": "4" }] });
-    warns(&gateway.write(&token, "/v1/transfers/batch", "batch", &batch).unwrap().text);
-    warns(&gateway.ask("", "GET /accounts", &[("cookie", &format!("raftbank={token}"))], None).unwrap().text);
+    for is_repeat in [false, true] {
+        let paid = run(&ctl, "transfer a0 a1 2 --id after");
+        assert_eq!((&paid["duplicate"], paid.get("warnings")), (&json!(is_repeat), None), "{paid}");
+        let file = ctl.run_with(&["transfer", "--batch", "-"], b"a0,a1,3,row\n").unwrap();
+        assert!(file.status.success(), "{file:?}");
+        let answer = gateway.write(&token, "/v1/transfers/batch", "batch", &batch).unwrap().text;
+        assert!(answer.contains(&format!("\"duplicate\":{is_repeat}")), "{answer}");
+    }
+    for id in ["after", "row", "http"] {
+        assert!((first_day..=Day::of(now_ms())).contains(&day_of(id)), "{id}");
+    }
     drop(gateway);
     run(&ctl, "transfer a0 a1 6 --id dated --date 2020-01-02");
     assert_eq!(run(&ctl, "show dated")["date"], "2020-01-02");
@@ -76,7 +83,6 @@ async fn payments_warn_after_a_wrong_clock_until_the_ledger_is_restored() {
     cluster.leader().await.unwrap();
     let again = run(&ctl, "transfer a0 a1 2 --id after");
     assert_eq!(again["duplicate"], false, "{again}");
-    assert!(again["warnings"].is_null(), "{again}");
     run(&ctl, "capture stay");
     run(&ctl, "backup backup --rotate 30d");
 }

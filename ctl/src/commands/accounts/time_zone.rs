@@ -52,7 +52,6 @@ async fn show(context: &Context) -> Result<(), Failure> {
     if let Some(zone) = calendar.time_zone() {
         caveats::warn_about_zone(zone);
     }
-    caveats::warn_about_calendar(&calendar);
     let today = calendar.today();
     context.out.result(json!({ "time_zone": calendar.time_zone(), "today": today.to_string() }), || {
         match calendar.time_zone() {

@@ -1,7 +1,7 @@
 //! The read before a write, and the completion of its reply. Both take a worker only for what memory lacks.
 
 use raftbank_api::{ExecutedReply, FactsQuery, FailKind, NodeReply, WriteOutcome, WriteResult};
-use raftbank_ledger::{Entry, Operation, State};
+use raftbank_ledger::State;
 use raftbank_node::Node;
 use raftbank_query::{Error, Gathering, completion};
 use raftbank_wire::server::Responder;
@@ -35,24 +35,18 @@ impl Workers {
         if reply.is_partial {
             reply.cause = node.refusal_cause((height, reply.written.index)).unwrap_or_default();
         }
-        // The web UI, that of 0.7.0 too, takes any warning about a period to mean that the request changes nothing.
-        if let Some(warning) = node.future_date_warning()
-            && !changes_period(&reply.entry)
-        {
-            reply.warnings.push(warning);
-        }
         if completion::from_memory(&mut reply, state, || node.today()) {
             responder.finish(&NodeReply::Executed(reply));
             return;
         }
         let head = state.tip().height;
         let is_recorded = height <= state.tip().height;
-        let booked_ms = state.tip().time_ms.max(if is_recorded { 0 } else { raftbank_os::time::now_ms() });
+        let today = node.today();
         let zone = zone_of(state);
         self.for_write(height.min(head), responder, move |view| {
             let view = view.map(|view| view.in_zone(zone));
             let completed: Result<(), Error> =
-                view.and_then(|view| completion::from_index(&mut reply, &view, booked_ms, is_recorded));
+                view.and_then(|view| completion::from_index(&mut reply, &view, today, is_recorded));
             let mut response = Response::from(completed.map(|()| NodeReply::Executed(reply)));
             // Any other error would say that the write had no effect.
             if is_recorded && let Some(NodeReply::Failed(error)) = &response.last {
@@ -62,12 +56,6 @@ impl Workers {
             response
         });
     }
-}
-
-fn changes_period(entry: &[u8]) -> bool {
-    Entry::decode(entry).is_ok_and(|entry| {
-        matches!(entry.request.operation, Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. })
-    })
 }
 
 /// Adds the causes that the node remembers to the results of a batch.

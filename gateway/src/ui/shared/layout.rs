@@ -51,9 +51,7 @@ fn frame(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Mark
             a href=(to) aria-current=[(to == section).then_some("page")] { (name) }
         } }
     };
-    let misdating = raftbank_frontend::dates::future_date_warning(&visitor.calendar, raftbank_os::time::now_ms());
-    let body = html! { @if let Some(warning) = misdating { p.says.bad role="status" { (warning) "." } } (body) };
-    document(title, home(rights), &top, &body)
+    document(title, home(rights), &top, body)
 }
 
 /// A path with a query. Empty values are left out.

@@ -329,7 +329,7 @@ impl Genesis {
             labels.push(label);
         }
         let executed = Ledger::default().execute(
-            BlockContext { height: 0, time_ms: self.time_ms, blinding_seed: None },
+            BlockContext { height: 0, time_ms: self.time_ms, parent_ms: 0, blinding_seed: None },
             crate::Fetched::none(),
             &[],
             batch,

@@ -27,10 +27,11 @@ pub struct IdRecord {
 }
 
 impl IdRecord {
-    /// Returns the record of the entry at `index` of a block. `digest` is that of its request.
+    /// Returns the record of the entry at `index` of a block. `digest` is that of its request, and `parent_ms` the
+    /// time of the block before.
     #[inline]
-    pub fn of(header: &Header, index: u32, entry: &Entry, digest: Hash) -> Self {
-        let local_date = LocalDate::of(entry.request.date, header.time_ms);
+    pub fn of(header: &Header, parent_ms: u64, index: u32, entry: &Entry, digest: Hash) -> Self {
+        let local_date = LocalDate::after(entry.request.date, header.time_ms, parent_ms);
         Self { height: header.height, index, digest, outcome: entry.outcome, local_date }
     }
 

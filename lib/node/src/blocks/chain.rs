@@ -161,6 +161,11 @@ impl Chain {
         self.height() + 1 + self.uncommitted_before(index).count() as u64
     }
 
+    /// Returns the timestamp of the last validated block, committed or not.
+    pub fn newest_time_ms(&self) -> u64 {
+        self.time_before(Index::MAX)
+    }
+
     /// Returns the timestamp of the last validated block before an index.
     fn time_before(&self, index: Index) -> u64 {
         self.uncommitted_before(index).next_back().map_or(self.state.tip().time_ms, |(header, _)| header.time_ms)

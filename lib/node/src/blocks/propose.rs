@@ -21,6 +21,9 @@ use crate::blocks::queue::Draft;
 use crate::membership::roster::roster;
 use crate::node::Node;
 
+/// How far a block's time may be moved past the leader's clock, to keep it apart from the block before.
+const NUDGE_MS_MAX: u64 = 1_000;
+
 impl Node {
     /// Builds the next block, if this node is the leader and one is due. All its earlier blocks must be in its chain.
     pub(crate) fn build_block(&mut self) {
@@ -94,8 +97,12 @@ impl Node {
         self.batcher.dequeue(places);
         let parents = self.chain.parents();
         let positions: Vec<_> = remainders.keys().copied().collect();
-        let time_ms = self.peers.block_time_ms(&self.cx);
-        let adjustments = Adjustments { remainders: &positions, utc_offset_s: self.utc_offset_s(time_ms) };
+        let clock_ms = self.peers.block_time_ms(&self.cx);
+        let adjustments = Adjustments { remainders: &positions, default_date: self.default_date(clock_ms) };
+        // In a block that leaves ledger time where it is, an earlier date would pass for one that the leader chose.
+        let next_ms = self.chain.newest_time_ms() + 1;
+        let must_advance = next_ms <= clock_ms + NUDGE_MS_MAX && requests.iter().any(|request| request.date.is_some());
+        let time_ms = if must_advance { clock_ms.max(next_ms) } else { clock_ms };
         let mut executed = state.execute_adjusted(&fetched, &parents, requests, adjustments, time_ms);
         let reductions = BTreeMap::from_iter(std::mem::take(&mut executed.reductions));
         for (position, ticket) in remainders {

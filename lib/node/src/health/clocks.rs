@@ -16,8 +16,8 @@ impl Peers {
     pub fn ledger_time_frozen(&self, time_ms: u64, cx: &Context) -> Option<Finding> {
         let ahead_ms = time_ms.saturating_sub(self.quorum_clock_ms(cx)?);
         let message = format!(
-            "ledger time is {} ahead of the members' clocks and stands still at {} (UTC) until they catch up. Payments \
-             without a value date are dated by ledger time, and holds do not expire",
+            "ledger time is {} ahead of the members' clocks and stands still at {} (UTC) until they catch up, so holds \
+             do not expire",
             format_duration(ahead_ms),
             Day::of(time_ms)
         );

@@ -54,12 +54,12 @@ impl Node {
         let DryRun { kind, is_remainder, is_explained, wants_all } = run;
         let kind = &kind;
         let remainders = is_remainder.then_some(0);
-        let time_ms = self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx);
+        let time_ms = self.expected_clock_ms();
         let is_new = |request: &Request| state.request_with(fetched, &request.id).is_none();
         if let Some(error) = self.calendar_objection(kind.requests()).filter(|_| kind.requests().iter().all(is_new)) {
             return error.into();
         }
-        let adjustments = Adjustments { remainders: remainders.as_slice(), utc_offset_s: self.utc_offset_s(time_ms) };
+        let adjustments = Adjustments { remainders: remainders.as_slice(), default_date: self.default_date(time_ms) };
         let executed = state.execute_adjusted(fetched, &[], kind.requests(), adjustments, time_ms);
         let written = match decided(kind, state.tip().height + 1, &executed.decisions) {
             NodeReply::Written(written) => written,

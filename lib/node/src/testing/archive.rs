@@ -98,8 +98,9 @@ impl Archive {
         let mut replay = Replay::from_snapshot(&self.genesis, &self.last, &snapshot, 0)?;
         for height in self.height() + 1..=height {
             let block = applied(reader, height)?;
+            let parent_ms = replay.state().tip().time_ms;
             replay.apply(&block, &self.references(&replay, &block))?;
-            replay.remember_ids(&block)?;
+            replay.remember_ids(&block, parent_ms)?;
         }
         let mut leaves = Vec::new();
         for (id, Archived { hold, refund, .. }) in &self.rows {
@@ -126,7 +127,7 @@ impl Archive {
         for (index, entry) in (0..).zip(&block.entries) {
             let id = &entry.request.id;
             let digest = entry.request.digest();
-            let record = IdRecord::of(&block.header, index, entry, digest);
+            let record = IdRecord::of(&block.header, self.last.time_ms, index, entry, digest);
             let holds = entry.hold_ids().map(|id| (id, IdRecord::of_hold_step(block.header.height, index)));
             for (id, record) in holds.chain([(id, record)]) {
                 if self.rows.insert(id.clone(), Archived { record, hold: None, refund: None }).is_some() {

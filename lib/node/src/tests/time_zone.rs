@@ -125,6 +125,53 @@ fn request_without_a_date_differs_from_a_backdated_one_and_without_a_zone_from_a
 }
 
 #[test]
+fn payment_gets_the_true_day_after_all_clocks_have_run_ahead() {
+    for (hours, true_day) in [(None, day(14)), (Some(9), day(15))] {
+        let (mut cluster, at) = later_by(0);
+        if let Some(hours) = hours {
+            set_zone(&mut cluster, hours);
+        }
+        advance(&mut cluster, 400 * 24);
+        assert_eq!(pay(&mut cluster, at, "during", None), "new");
+        advance(&mut cluster, -400 * 24);
+        assert_eq!(pay(&mut cluster, at, "after", None), "new");
+        assert_eq!(recorded_date(&cluster, at, "after"), Some(true_day));
+        assert_eq!(today(&mut cluster, at), Some(true_day));
+        let close = cluster.execute(at, "close", Operation::ClosePeriod { through: day(20) });
+        assert!(matches!(&close, NodeReply::Failed(error) if error.code == PERIOD_NOT_PAST), "{close:?}");
+
+        // A retry is recognized from memory, and from the archive after the clocks have caught up.
+        assert_eq!([0, 1, 2].map(|node| pay(&mut cluster, node, "after", None)), ["duplicate"; 3]);
+        advance(&mut cluster, 500 * 24);
+        for node in 0..3 {
+            cluster.evict(node);
+        }
+        assert_eq!([0, 1, 2].map(|node| pay(&mut cluster, node, "after", None)), ["duplicate"; 3]);
+    }
+}
+
+#[test]
+fn clocks_that_show_a_time_before_the_genesis_date_no_payment() {
+    let (mut cluster, at) = later_by(0);
+    assert_eq!(pay(&mut cluster, at, "before", None), "new");
+    let since_genesis_ms = cluster.true_ms() - cluster.node(at).state().genesis_ms();
+    advance(&mut cluster, -(since_genesis_ms as i64 / HOUR_MS + 48));
+    assert_eq!(pay(&mut cluster, at, "after", None), "new");
+    assert_eq!(recorded_date(&cluster, at, "after"), None);
+}
+
+#[test]
+fn backdated_payment_in_the_same_millisecond_is_not_taken_for_one_that_the_leader_dated() {
+    let (mut cluster, _) = later_by(0);
+    let leader = cluster.leader();
+    for (id, date) in [("first", None), ("backdated", Some(day(3)))] {
+        let request = request(id, credit("alice", 1)).dated(date).unwrap().encode();
+        cluster.send(leader, NodeRequest::Write { request, by: String::new(), timeout_ms: 3_000 });
+    }
+    assert_eq!(pay(&mut cluster, leader, "backdated", None), "id_reused");
+}
+
+#[test]
 fn day_is_closed_only_once_it_has_ended_locally() {
     let (mut cluster, at) = later_by(3);
     set_zone(&mut cluster, -8);

@@ -76,6 +76,7 @@ pub struct State {
     log: LogTree,
     tip: Tip,
     cluster_id: Hash,
+    genesis_ms: u64,
     difficulty: u8,
     engine: Engine,
     /// See [`State::set_secret`].
@@ -90,7 +91,7 @@ impl State {
     pub fn new(genesis: &Block) -> Result<(Self, Delta), Violation> {
         let info = Genesis::from_block(genesis)?;
         let mut ledger = Ledger::default();
-        let context = BlockContext { height: 0, time_ms: info.time_ms, blinding_seed: None };
+        let context = BlockContext { height: 0, time_ms: info.time_ms, parent_ms: 0, blinding_seed: None };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
         let executed = ledger.execute(
             context,
@@ -111,6 +112,7 @@ impl State {
             log: tree,
             tip: tip.clone(),
             cluster_id: hash,
+            genesis_ms: info.time_ms,
             difficulty: info.difficulty,
             engine: info.engine,
             secret: None,
@@ -140,6 +142,11 @@ impl State {
     /// Hash of block 0.
     pub fn cluster_id(&self) -> Hash {
         self.cluster_id
+    }
+
+    /// The time of block 0.
+    pub fn genesis_ms(&self) -> u64 {
+        self.genesis_ms
     }
 
     /// Leading zero bits of every block's hash.

@@ -65,14 +65,14 @@ impl State {
         adjustments: Adjustments<'_>,
         time_ms: u64,
     ) -> Executed {
-        let (previous, height, earliest_ms) = match parents.last() {
+        let (previous, height, parent_ms) = match parents.last() {
             Some((header, _)) => (header.hash(), header.height, header.time_ms),
             None => (self.tip.hash, self.tip.height, self.tip.time_ms),
         };
         let parents: Vec<&Executed> = parents.iter().map(|(_, executed)| *executed).collect();
         let blinding_seed = self.next_seed(&parents, &previous);
         // Block times never decrease, even if the leader's clock is set back.
-        let context = BlockContext { height: height + 1, time_ms: time_ms.max(earliest_ms), blinding_seed };
+        let context = BlockContext { height: height + 1, time_ms: time_ms.max(parent_ms), parent_ms, blinding_seed };
         self.ledger.execute(context, fetched, &parents, batch, adjustments, None)
     }
 }

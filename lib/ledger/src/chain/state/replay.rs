@@ -46,8 +46,9 @@ impl Replay {
     /// # Errors
     /// The block does not follow the previous one, or reuses an id.
     pub fn push(&mut self, block: &Block) -> Result<Delta, Violation> {
+        let parent_ms = self.0.tip.time_ms;
         let delta = self.apply(block, Fetched::none())?;
-        self.remember_ids(block)?;
+        self.remember_ids(block, parent_ms)?;
         Ok(delta)
     }
 
@@ -103,14 +104,14 @@ impl Replay {
         self.0.ledger.named(changes, slot)
     }
 
-    /// Records the ids of an applied block.
+    /// Records the ids of an applied block. `parent_ms` is the time of the block before it.
     ///
     /// # Errors
     /// One of them is in memory already.
-    pub fn remember_ids(&mut self, block: &Block) -> Result<(), Violation> {
+    pub fn remember_ids(&mut self, block: &Block, parent_ms: u64) -> Result<(), Violation> {
         let digests = Request::digests(block.entries.iter().map(|entry| &entry.request));
         for ((entry, digest), index) in block.entries.iter().zip(digests).zip(0..) {
-            let record = IdRecord::of(&block.header, index, entry, digest);
+            let record = IdRecord::of(&block.header, parent_ms, index, entry, digest);
             let is_new = self.0.ledger.ids.insert(&entry.request.id, record);
             if !is_new {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));

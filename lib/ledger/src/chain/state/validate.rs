@@ -79,7 +79,7 @@ impl State {
         if block.entries.iter().filter(|entry| entry.request.attestation().is_some()).count() > 1 {
             return Err(Violation::Attestations);
         }
-        let context = BlockContext::of(block);
+        let context = BlockContext { parent_ms: tip.time_ms, ..BlockContext::of(block) };
         let requests = block.entries.iter().map(|entry| &entry.request);
         let root = Some(header.transaction_root);
         let executed = self.ledger.execute(context, fetched, &parents, requests, Adjustments::default(), root);

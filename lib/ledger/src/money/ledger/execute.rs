@@ -39,15 +39,16 @@ const ENTRY_BYTES_USUAL: usize = 128;
 pub struct Adjustments<'a> {
     /// The ascending positions of the refunds to reduce to what is left of their payments: see [`Executed::reductions`].
     pub remainders: &'a [usize],
-    /// The UTC offset of the ledger's time zone, if it has one. Payments without a value date get the local day.
-    pub utc_offset_s: Option<i32>,
+    /// The value date for payments that state none: see [`crate::LocalDate`].
+    pub default_date: Option<Day>,
 }
 
 /// A batch that is being executed. Most fields become those of [`Executed`].
 struct Execution<'a> {
     overlay: Overlay<'a>,
-    /// The value date of payments that state none, if the ledger has a time zone.
+    /// See [`Adjustments::default_date`].
     local_day: Option<Day>,
+    parent_ms: u64,
     /// What is left of [`Adjustments::remainders`].
     remainders: &'a [usize],
     decisions: Vec<Decision>,
@@ -112,7 +113,7 @@ impl Ledger {
     ) -> Executed {
         let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
         let overlay = Overlay::new(self, fetched, parents, context, capacity, Mode::Execute);
-        let mut execution = Execution::new(overlay, adjustments, capacity, root.is_none());
+        let mut execution = Execution::new(overlay, context, adjustments, capacity, root.is_none());
         let mut asked = fetched.asked.iter();
         let mut prefetched = Prefetched::default();
         // A pass is short enough that what is prefetched for it stays in the processor's cache.
@@ -177,15 +178,22 @@ impl<'a> Execution<'a> {
         if let Some(body) = &mut self.body {
             put_entry(body, recorded, outcome);
         }
-        let local_date = LocalDate::of(request.date, self.overlay.time_ms);
+        let local_date = LocalDate::after(request.date, self.overlay.time_ms, self.parent_ms);
         let record = IdRecord { height: self.overlay.height, index, digest: *digest, outcome, local_date };
         self.overlay.ids.push(hash, request.id.clone(), record);
         Decision::Included { index, outcome }
     }
 
-    fn new(overlay: Overlay<'a>, adjustments: Adjustments<'a>, capacity: usize, is_proposer: bool) -> Self {
+    fn new(
+        overlay: Overlay<'a>,
+        context: BlockContext,
+        adjustments: Adjustments<'a>,
+        capacity: usize,
+        is_proposer: bool,
+    ) -> Self {
         Self {
-            local_day: adjustments.utc_offset_s.map(|offset_s| Day::local(overlay.time_ms, offset_s)),
+            local_day: adjustments.default_date,
+            parent_ms: context.parent_ms,
             remainders: adjustments.remainders,
             decisions: Vec::with_capacity(capacity),
             body: is_proposer.then(|| Vec::with_capacity(capacity.min(REQUESTS_PER_PASS) * ENTRY_BYTES_USUAL)),

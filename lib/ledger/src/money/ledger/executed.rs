@@ -118,6 +118,8 @@ impl Effects {
 pub(crate) struct BlockContext {
     pub height: u64,
     pub time_ms: u64,
+    /// The time of the block before. Only the records of ids depend on it, so a replay needs none.
+    pub parent_ms: u64,
     /// Set for a blinded block.
     pub blinding_seed: Option<Seed>,
 }
@@ -125,7 +127,7 @@ pub(crate) struct BlockContext {
 impl BlockContext {
     /// The context in which a block was executed.
     pub fn of(block: &Block) -> Self {
-        Self { height: block.header.height, time_ms: block.header.time_ms, blinding_seed: block.seed() }
+        Self { height: block.header.height, time_ms: block.header.time_ms, parent_ms: 0, blinding_seed: block.seed() }
     }
 }
 

@@ -83,7 +83,8 @@ impl Ledger {
 
     /// Compares a request, whose digest is given, with the record of its id. See [`super::local_date`].
     fn decide_repeat(&self, record: &IdRecord, request: &Request, digest: Hash) -> Decision {
-        let may_have_got_date = request.date.is_none() && self.values.contains_key(TIME_ZONE_KEY);
+        let may_have_got_date =
+            request.date.is_none() && (record.local_date.is_by_clock() || self.values.contains_key(TIME_ZONE_KEY));
         match rules::date_of_retry(record).filter(|_| may_have_got_date) {
             Some(date) => rules::decide_repeat(record, request.operation.digest(Some(date), &request.metadata)),
             None => rules::decide_repeat(record, digest),
