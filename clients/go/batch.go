@@ -47,7 +47,7 @@ func (c *Client) Transfers(ctx context.Context, transfers []BatchTransfer) ([]Ou
 	for at, each := range transfers {
 		body := bodyOf(Transfer{From: each.From, To: each.To, Amount: each.Amount, Asset: each.Asset, Memo: each.Memo})
 		body.set("id", each.ID).optional("date", each.Date).metadata(each.Metadata)
-		row, err := encode(each.ID, c.guarded(body))
+		row, err := encode(each.ID, body)
 		if err != nil {
 			err.Message = fmt.Sprintf("transfer %d (%.80s): %s", at, each.ID, err.Message)
 			return nil, err

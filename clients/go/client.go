@@ -25,7 +25,7 @@ const defaultTimeout = 30 * time.Second
 var (
 	headerName     = regexp.MustCompile(`^[\w.-]+$`)
 	reservedHeader = regexp.MustCompile(`(?i)^(accept|accept-encoding|authorization|connection|content-.*|expect|host|` +
-		`event-stream-version|idempotency-key|last-event-id|raftbank-cluster|transfer-encoding|upgrade)$`)
+		`idempotency-key|last-event-id|raftbank-cluster|transfer-encoding|upgrade)$`)
 )
 
 // Options configure a [Client]. URLs and Token are required.
@@ -45,7 +45,8 @@ type Options struct {
 	// InsecurePlaintext allows http:// beyond loopback, which exposes the token. It is for a development container.
 	InsecurePlaintext bool
 	// Cluster is the id that `bankctl status` shows. Gateways of any other cluster execute nothing for this client.
-	// Default: the first cluster that the client reaches.
+	// Without it, the client stays with the first cluster that it reaches, and stops writing if two of its URLs serve
+	// different clusters.
 	Cluster string
 }
 
@@ -119,7 +120,7 @@ type Call struct {
 	Query url.Values
 	// ID makes the call a write, and is its idempotency key.
 	ID string
-	// Body is encoded as JSON and sent as it is. The API reads a missing amount as "everything", so prefer a typed call.
+	// Body is encoded as JSON and sent as it is. A capture or a refund without an amount moves the whole remainder.
 	Body any
 }
 
@@ -162,7 +163,6 @@ func (c *Client) Call(ctx context.Context, call Call, result any) error {
 
 func (c *Client) read(ctx context.Context, path string, query url.Values, result any) error {
 	get := request{target: target(path, query)}
-	get.isWitnessed = query.Get("witnessed") == "true"
 	text, isText := result.(*string)
 	if path == "export" {
 		if !isText {

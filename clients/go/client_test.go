@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log"
 	"net/http"
 	"net/http/httptest"
@@ -82,6 +83,40 @@ func TestZeroValuesSendNothing(t *testing.T) {
 	equal(t, strings.Contains(fmt.Sprintf("%+v %#v", bank, *bank), "s3cret"), false)
 }
 
+func firstError[T any](items iter.Seq2[T, error]) error {
+	for _, err := range items {
+		return err
+	}
+	return nil
+}
+
+func TestEmptyFiltersSendNothing(t *testing.T) {
+	bank := serve(t)
+	for _, search := range []raftbank.Search{
+		{Account: ""}, {Account: "", Text: "order"}, {Text: " "}, {By: ""}, {Amount: raftbank.Amount("")}, {Amount: 10},
+		{Account: (*string)(nil)}, {Metadata: map[string]string{}},
+	} {
+		failure(t, firstError(bank.Search(ctx, search)), raftbank.WrongUsage, "bad_argument")
+	}
+	failure(t, firstError(bank.Events(ctx, raftbank.EventOptions{Account: ""})), raftbank.WrongUsage, "bad_argument")
+	failure(t, firstError(bank.Accounts(ctx, "")), raftbank.WrongUsage, "bad_argument")
+	failure(t, firstError(bank.Holds(ctx, "")), raftbank.WrongUsage, "bad_name")
+	failure(t, second(bank.AccountReceipt(ctx, "a", "")), raftbank.WrongUsage, "bad_name")
+}
+
+func TestOnlyTheFiltersThatAreSetAreSent(t *testing.T) {
+	expect := func(query string) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			equal(t, r.URL.RawQuery, query)
+			fmt.Fprint(w, "{}")
+		}
+	}
+	bank := serve(t, expect(""), expect("account=ada&amount=12.50&to=block%3A2027"))
+	all(bank.Search(ctx, raftbank.Search{}))
+	span := raftbank.Span{To: raftbank.Block(2027)}
+	all(bank.Search(ctx, raftbank.Search{Account: "ada", Amount: raftbank.FromMinor(1250, 2), Span: span}))
+}
+
 func TestUnknownFieldsCodesAndStepsAreNoError(t *testing.T) {
 	events := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -99,7 +134,7 @@ func TestUnknownFieldsCodesAndStepsAreNoError(t *testing.T) {
 func TestEqualityIgnoresUnknownFields(t *testing.T) {
 	const hold = `{"id":"h","novel":1}`
 	bank := serve(t, respond(200, `{"accounts":[{"account":"a","novel":1}]}`), respond(200, hold), respond(200, hold))
-	equal(t, all(bank.Accounts(ctx, ""))[0] == raftbank.Account{Name: "a"}, true)
+	equal(t, all(bank.AllAccounts(ctx))[0] == raftbank.Account{Name: "a"}, true)
 	equal(t, *must(bank.GetHold(ctx, "h")) == raftbank.HoldState{ID: "h"}, true)
 	var raw json.RawMessage
 	must(0, bank.Call(ctx, raftbank.Call{Path: "/v1/holds/h"}, &raw))

@@ -56,9 +56,12 @@ type EventOptions struct {
 	// From is the block to start at, without After.
 	From uint64
 	// Account limits the events to those that concern it.
-	Account string
+	Account Filter
 	// UntilCaughtUp ends the stream after every write that was acknowledged before it began.
 	UntilCaughtUp bool
+	// CaughtUpAt receives the cursor at which such a stream has ended, unless it fails or the loop leaves it early.
+	// Store it like an event's, so that the next poll skips the blocks that had no event for this stream.
+	CaughtUpAt *string
 	// Silence is how long a connection may be silent before it is replaced. Default: 30 seconds.
 	Silence time.Duration
 	// Resume makes an empty After an error. Set it whenever After comes from storage: a file that was cut off must
@@ -85,14 +88,24 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[Eve
 			yield(Event{}, invalid("bad_cursor", "the stored cursor in After is blank"))
 			return
 		}
+		query, err := filtered(with(nil, "from", strconv.FormatUint(options.From, 10)),
+			criterion{"Account", "account", options.Account})
+		if err != nil {
+			yield(Event{}, err)
+			return
+		}
+		if options.UntilCaughtUp {
+			query.Set("follow", "false")
+		}
 		running, stop := context.WithCancel(ctx)
 		defer stop()
 		defer context.AfterFunc(clientOpen, stop)()
 		if clientOpen.Err() != nil {
 			stop()
 		}
-		stream := &stream{client: c, options: options, cursor: cursor, yield: yield, schedule: newSchedule(c.gateways)}
-		err := stream.run(running)
+		stream := &stream{client: c, options: options, target: target("events", query), cursor: cursor, yield: yield,
+			schedule: newSchedule(c.gateways)}
+		err = stream.run(running)
 		isClosed := err != nil && err.Code == "aborted" && ctx.Err() == nil
 		// A regular end of a finite stream would say that the caller has seen everything.
 		if err != nil && (!isClosed || options.UntilCaughtUp) {
@@ -105,6 +118,7 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[Eve
 type stream struct {
 	client  *Client
 	options EventOptions
+	target  string
 	cursor  string
 	yield   func(Event, error) bool
 
@@ -164,14 +178,12 @@ func (s *stream) run(ctx context.Context) *Error {
 
 // connect reads one connection to its end. Unless it fails, the stream is over.
 func (s *stream) connect(ctx context.Context, link *link) *failure {
-	query := with(nil, "from", strconv.FormatUint(s.options.From, 10), "account", s.options.Account)
 	patience := s.options.Silence
 	if s.options.UntilCaughtUp {
-		query.Set("follow", "false")
 		patience = min(patience, s.client.timeout)
 	}
 	gateways := s.client.gateways
-	get := request{target: target("events", query), cursor: s.cursor, isStream: true}
+	get := request{target: s.target, cursor: s.cursor, isStream: true}
 	get.headers = s.client.headers
 	attempt, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -215,6 +227,7 @@ func (s *stream) reschedule(ctx context.Context, slot *slot, failed *failure) *E
 	case !hasResponse:
 		s.schedule.failed(slot, 0, failed.reason())
 	case response.reply.Code == otherCluster:
+		s.client.gateways.noteConflict(slot.link)
 		s.attempts.rejection = &Error{Kind: NotExecuted, Code: otherCluster, Message: response.Error()}
 		if s.schedule.rejected(slot, response.reason()) {
 			return s.attempts.rejection
@@ -240,6 +253,9 @@ func (s *stream) deliver(ctx context.Context, body *watched) error {
 		}
 		switch message.name {
 		case "caught_up":
+			if s.options.CaughtUpAt != nil {
+				*s.options.CaughtUpAt = cmp.Or(message.id, s.cursor)
+			}
 			return nil
 		case "unavailable":
 			why = fmt.Errorf("the gateway is unavailable: %s", message.data)

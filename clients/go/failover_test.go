@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -138,17 +137,6 @@ func TestCancelledLookupDropsItsStaleAnswer(t *testing.T) {
 	})
 	bank := connect(gateway(t, respond(200, ready), respond(200, stale)), cancelling)
 	failure(t, second(bank.Request(running, "a")), raftbank.NotExecuted, "aborted")
-}
-
-func TestLaggingWitnessesAreNoReasonToFailOver(t *testing.T) {
-	lagging := gateway(t, respond(200, ready), respond(200, stale))
-	other := gateway(t, respond(200, ready), respond(200, `{}`))
-	for witnessed, isStale := range map[string]bool{"true": true, "false": false} {
-		var result struct{ Stale bool }
-		call := raftbank.Call{Path: "/v1/checkpoint", Query: url.Values{"witnessed": {witnessed}}}
-		must(0, connect(lagging, other).Call(ctx, call, &result))
-		equal(t, result.Stale, isStale)
-	}
 }
 
 func TestStreamWarnsOnlyOfAFailure(t *testing.T) {

@@ -10,11 +10,16 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-const statusTarget = "/v1/status"
+const (
+	statusTarget = "/v1/status"
+	// The longest that a dead gateway delays a client's first write.
+	surveyMax = 2 * time.Second
+)
 
 var genericErrors = []int{400, 401, 403, 429}
 
@@ -25,6 +30,11 @@ type gateways struct {
 	// current is where the next call starts.
 	current atomic.Pointer[link]
 	cluster atomic.Pointer[string]
+	// mustAgree means that there are several gateways, and nothing says which of their clusters is the right one.
+	mustAgree  bool
+	isSurveyed atomic.Bool
+	// conflict takes the place of every write's response, once gateways that must agree have named two clusters.
+	conflict atomic.Pointer[response]
 	// slowAt is when a call last timed out, or waited for over three quarters of its timeout.
 	slowAt moment
 	// movedAt is when a failure last changed current.
@@ -35,7 +45,7 @@ func newGateways(options Options) (*gateways, *Error) {
 	if len(options.URLs) == 0 {
 		return nil, invalid("bad_argument", "the list of gateway URLs is empty")
 	}
-	all := &gateways{}
+	all := &gateways{mustAgree: options.Cluster == "" && len(options.URLs) > 1}
 	for _, address := range options.URLs {
 		link, err := newLink(address, options)
 		if err != nil {
@@ -57,7 +67,7 @@ func (g *gateways) send(ctx context.Context, request request, progress *progress
 	link := progress.link
 	isWrite := request.body != nil
 	rejectedWith := 0
-	if isWrite && !link.isIntroduced.Load() {
+	if isWrite && !link.isIntroduced.Load() && g.conflict.Load() == nil {
 		probe, failed := g.identify(ctx, request, progress)
 		if failed != nil {
 			return nil, failed
@@ -65,10 +75,16 @@ func (g *gateways) send(ctx context.Context, request request, progress *progress
 		// A proxy may forward only some routes or methods, so its rejection does not stop the write.
 		isUnavailable := isTemporaryStatus(probe.status) && probe.status != http.StatusNotImplemented
 		if isUnavailable || (probe.isFromGateway && probe.status == http.StatusUnauthorized) {
-			return probe, nil
+			return cmp.Or(g.conflict.Load(), probe), nil
 		}
 		if probe.isRejection() {
 			rejectedWith = probe.status
+		}
+	}
+	if isWrite {
+		g.survey(ctx, request, progress)
+		if conflict := g.conflict.Load(); conflict != nil {
+			return conflict, nil
 		}
 	}
 	response, failed := g.ask(ctx, request, progress)
@@ -85,11 +101,7 @@ func (g *gateways) send(ctx context.Context, request request, progress *progress
 	if isWrite && response.hasNewOutcome() {
 		link.heardAt.mark()
 	}
-	isSuccess := response.isFromGateway && response.status < 300
-	if isSuccess && response.cluster == "" && link.passesHeader.Load() {
-		// The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
-		link.isIntroduced.Store(false)
-	} else if isSuccess && isWrite {
+	if isWrite && response.isFromGateway && response.status < 300 {
 		link.isIntroduced.Store(true)
 	}
 	blocksAll := response.isRejection() && response.status == rejectedWith
@@ -97,10 +109,34 @@ func (g *gateways) send(ctx context.Context, request request, progress *progress
 	return response, nil
 }
 
+// survey asks the other gateways for their cluster before the client's first write. Those that fail are ignored.
+func (g *gateways) survey(ctx context.Context, write request, attempt *progress) {
+	if !g.mustAgree || g.isSurveyed.Load() || g.conflict.Load() != nil {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, min(time.Until(attempt.deadline)/10, surveyMax))
+	defer cancel()
+	var probes sync.WaitGroup
+	for _, link := range g.links {
+		if link == attempt.link || link.isIntroduced.Load() {
+			continue
+		}
+		probes.Add(1)
+		go func() {
+			defer probes.Done()
+			_, _ = g.identify(limited, write, &progress{link: link, isApart: true})
+		}()
+	}
+	probes.Wait()
+	if ctx.Err() == nil {
+		g.isSurveyed.Store(true)
+	}
+}
+
 // identify learns the gateway's cluster before the first write, whose reply may be lost.
 func (g *gateways) identify(ctx context.Context, write request, progress *progress) (*response, *failure) {
 	status, failed := g.probe(ctx, request{target: statusTarget, headers: write.headers}, progress)
-	if failed != nil || status.isFromGateway || status.status >= 500 || g.cluster.Load() != nil || len(g.links) == 1 {
+	if failed != nil || status.isFromGateway || status.status >= 500 || !g.mustAgree {
 		return status, failed
 	}
 	// A write without an id executes nothing, but its error names the cluster.
@@ -114,9 +150,6 @@ func (g *gateways) probe(ctx context.Context, request request, progress *progres
 		failed.wasSent = false
 		return nil, failed
 	}
-	if response.isFromGateway && response.status < 300 && response.cluster == "" {
-		link.passesHeader.Store(false)
-	}
 	var status struct{ Cluster string }
 	if response.cluster == "" && json.Unmarshal(response.body, &status) == nil {
 		response.cluster = clusterID(status.Cluster)
@@ -128,17 +161,19 @@ func (g *gateways) probe(ctx context.Context, request request, progress *progres
 func (g *gateways) ask(ctx context.Context, request request, progress *progress) (*response, *failure) {
 	link := progress.link
 	response, failed := link.ask(ctx, g.pinned(request), progress)
-	// Reads send no probe, so they stop expecting the header as soon as it is in doubt.
-	expectsHeader := link.passesHeader.Load() && (request.body != nil || link.isIntroduced.Load())
-	switch {
-	case failed != nil:
-	case response.cluster != "":
+	if failed != nil {
+		return nil, failed
+	}
+	if response.reply.Code == otherCluster {
+		g.noteConflict(link)
+	}
+	if response.cluster != "" {
 		link.passesHeader.Store(true)
-	case expectsHeader && response.isFromGateway && slices.Contains(genericErrors, response.status):
+	} else if link.passesHeader.Load() && response.isFromGateway && slices.Contains(genericErrors, response.status) {
 		response.isFromGateway = false
 		response.reply = reply{Detail: fmt.Sprintf(foreignFormat, response.status, response.reply.Detail)}
 	}
-	return response, failed
+	return response, nil
 }
 
 func (g *gateways) pinned(request request) request {
@@ -159,9 +194,20 @@ func (g *gateways) checkCluster(link *link, status int, cluster string) *respons
 	if cluster == expected {
 		return nil
 	}
+	g.noteConflict(link)
 	detail := fmt.Sprintf("%s serves cluster %s, but this client uses cluster %s", link.base, cluster, expected)
 	problem := reply{Code: otherCluster, Detail: detail}
 	return &response{status: http.StatusServiceUnavailable, retryAfter: time.Second, isFromGateway: true, reply: problem}
+}
+
+// noteConflict stops all writes for good. Either cluster may be the old ledger, and the same id would pay in both.
+func (g *gateways) noteConflict(other *link) {
+	if cluster := g.cluster.Load(); g.mustAgree && cluster != nil {
+		detail := fmt.Sprintf("the gateways serve different clusters, so this client sends no writes: %s serves another "+
+			"cluster than %s. Set Options.Cluster to the id that `bankctl status` shows, or remove the old gateway",
+			other.base, *cluster)
+		g.conflict.CompareAndSwap(nil, &response{reply: reply{Code: otherCluster, Detail: detail}})
+	}
 }
 
 // answered records a final response. The next call starts at its gateway, unless the current one answers too.

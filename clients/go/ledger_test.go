@@ -92,7 +92,6 @@ func TestPayments(t *testing.T) {
 
 	receipt := must(bank.AccountReceipt(ctx, "draw", "promo"))
 	equal(t, strings.HasPrefix(receipt.Link, "/check#") && receipt.Text != must(bank.Receipt(ctx, "draw")).Text, true)
-	failure(t, second(bank.AccountReceipt(ctx, "draw", "")), raftbank.WrongUsage, "bad_name")
 }
 
 func TestHoldsAndSteps(t *testing.T) {
@@ -106,9 +105,6 @@ func TestHoldsAndSteps(t *testing.T) {
 	equal(t, open.Expires-must(bank.Request(ctx, "more")).Time, 2*3_600_000)
 	equal(t, all(bank.Holds(ctx, "ada")), []raftbank.HoldState{*open})
 	equal(t, must(bank.Balance(ctx, "ada")).Held, "15.00")
-	for _, err := range bank.Holds(ctx, "") {
-		failure(t, err, raftbank.WrongUsage, "bad_name")
-	}
 	equal(t, must(bank.CaptureAll(ctx, "rest", raftbank.CaptureAll{Hold: "h1"})).Balances["shop"], "20.00")
 	must(bank.Hold(ctx, "h2", hold("1")))
 	must(bank.Void(ctx, "void", raftbank.Void{Hold: "h2"}))
@@ -131,6 +127,22 @@ func TestHoldsAndSteps(t *testing.T) {
 	equal(t, all(bank.Events(ctx, raftbank.EventOptions{After: events[4].Cursor, UntilCaughtUp: true}))[0].RefundOf, "sale")
 }
 
+func TestPollKeepsItsCursorUnlessItCatchesUp(t *testing.T) {
+	bank := start(t)
+	must(bank.Transfer(ctx, "a", pay("1")))
+	cursor := ""
+	polling := raftbank.EventOptions{Account: "ada", UntilCaughtUp: true, CaughtUpAt: &cursor}
+	for range bank.Events(ctx, polling) {
+		break
+	}
+	equal(t, cursor, "")
+	events := all(bank.Events(ctx, polling))
+	equal(t, cursor != "" && cursor != events[len(events)-1].Cursor, true)
+	must(bank.Transfer(ctx, "b", pay("1")))
+	polling.After = cursor
+	equal(t, all(bank.Events(ctx, polling))[0].ID, "b")
+}
+
 func TestClosingAViewEndsNoStream(t *testing.T) {
 	bank := start(t)
 	events := bank.Events(ctx, raftbank.EventOptions{UntilCaughtUp: true})
@@ -148,8 +160,8 @@ func TestControls(t *testing.T) {
 	equal(t, []any{kim.Metadata, kim.Overdraft, kim.Frozen}, "[map[tier:gold] 5.00 true]")
 	must(bank.Unfreeze(ctx, "thaw", "kim"))
 	must(bank.CloseAccount(ctx, "close", "kim"))
-	equal(t, all(bank.Accounts(ctx, "k"))[0].Closed, true)
-	equal(t, must(bank.Attest(ctx, "sums", "a")).Totals[0].Positive, "100.00")
+	equal(t, all(bank.Accounts(ctx, "k*"))[0].Closed, true)
+	equal(t, must(bank.Attest(ctx, "sums", "a*")).Totals[0].Positive, "100.00")
 
 	var period struct {
 		ClosedThrough string `json:"closed_through"`
@@ -159,9 +171,9 @@ func TestControls(t *testing.T) {
 	must(0, bank.Call(ctx, raftbank.Call{Path: "/v1/period"}, &period))
 	equal(t, period.ClosedThrough, "2020-01-10")
 	var written raftbank.Committed
-	credit := raftbank.Call{Path: "/v1/credits", ID: "raw", Body: map[string]any{"account": "shop", "amount": 3}}
+	credit := raftbank.Call{Path: "/v1/credits", ID: "raw", Body: map[string]any{"account": "shop", "amount": "3"}}
 	must(0, bank.Call(ctx, credit, &written))
-	equal(t, []any{written.Balances["shop"], len(written.Warnings)}, "[3.00 1]")
+	equal(t, written.Balances["shop"], "3.00")
 	failure(t, bank.DryRun().Call(ctx, credit, new(int)), raftbank.WrongUsage, "bad_argument")
 	var journal string
 	must(0, bank.Call(ctx, raftbank.Call{Path: "/v1/export", Query: url.Values{"format": {"hledger"}}}, &journal))

@@ -27,8 +27,6 @@ type request struct {
 	// cursor resumes a stream.
 	cursor           string
 	isFile, isStream bool
-	// isWitnessed means that "stale" in the response is about the witnesses, and not about the gateway.
-	isWitnessed bool
 	// cluster is the id that the gateway must have.
 	cluster string
 	headers http.Header
@@ -93,6 +91,7 @@ type link struct {
 	isReported atomic.Bool
 	// isIntroduced means that a write needs no probe for the cluster.
 	isIntroduced atomic.Bool
+	// passesHeader means that it has sent the cluster header.
 	passesHeader atomic.Bool
 }
 
@@ -216,7 +215,6 @@ func (l *link) roundTrip(ctx context.Context, request request, via *http.Transpo
 	}
 	if request.isStream {
 		outgoing.Header.Set("Accept", eventStream)
-		outgoing.Header.Set("Event-Stream-Version", "2")
 	}
 	if request.cursor != "" {
 		outgoing.Header.Set("Last-Event-ID", request.cursor)

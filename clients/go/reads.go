@@ -4,16 +4,20 @@ import (
 	"context"
 	"iter"
 	"net/url"
+	"strconv"
 	"strings"
 )
 
 const pageMax = "1000"
 
 // Span is a range that includes both ends. Each is a value date such as "2026-11-30", an RFC 3339 time, a relative
-// time such as "-7d", or a block height. An empty end is open.
+// time such as "-7d", or a [Block]. An empty end is open.
 type Span struct {
 	From, To string
 }
+
+// Block writes a height as an end of a [Span], such as "block:2027".
+func Block(height uint64) string { return "block:" + strconv.FormatUint(height, 10) }
 
 // Order is that of a history.
 type Order string
@@ -24,14 +28,14 @@ const (
 	NewestFirst Order = "desc"
 )
 
-// Search selects the requests that match every field that is not empty.
+// Search selects the requests that match every field that is set.
 type Search struct {
 	// Text has words that must all be part of an id, an account's name, a memo or a metadata value.
-	Text    string
-	Account string
-	Amount  Amount
+	Text    Filter
+	Account Filter
+	Amount  Filter
 	// By names the token or the user that sent them.
-	By       string
+	By       Filter
 	Metadata map[string]string
 	Span     Span
 }
@@ -49,10 +53,18 @@ func (c *Client) BalanceAt(ctx context.Context, account, at string) (*Account, e
 	return get[Account](ctx, c, "accounts/*", account, with(nil, "at", at))
 }
 
-// Accounts iterates over the accounts whose names start with prefix, ordered by name.
+// Accounts iterates over the accounts under a prefix, ordered by name. The prefix "sales" selects sales and sales:eu,
+// and "sales*" also selects salestax.
 func (c *Client) Accounts(ctx context.Context, prefix string) iter.Seq2[Account, error] {
-	return items(pages[listPage](ctx, c, "accounts", "", with(nil, "prefix", prefix, "limit", pageMax)),
-		func(page listPage) []Account { return page.Accounts })
+	if prefix == "" {
+		return failing[Account](invalid("bad_argument", "the prefix is empty: call AllAccounts to list every account"))
+	}
+	return c.accounts(ctx, with(nil, "prefix", prefix))
+}
+
+// AllAccounts iterates over all accounts that the token may read, ordered by name.
+func (c *Client) AllAccounts(ctx context.Context) iter.Seq2[Account, error] {
+	return c.accounts(ctx, nil)
 }
 
 // GetHold returns a hold, whether it is open or has ended.
@@ -62,8 +74,10 @@ func (c *Client) GetHold(ctx context.Context, id string) (*HoldState, error) {
 
 // Holds iterates over the open holds from or to an account, earliest expiry first.
 func (c *Client) Holds(ctx context.Context, account string) iter.Seq2[HoldState, error] {
-	// An empty account is sent, and rejected.
-	return c.holds(ctx, url.Values{"account": {account}})
+	if account == "" {
+		return failing[HoldState](invalid("bad_name", "the account is empty: call AllHolds to list every hold"))
+	}
+	return c.holds(ctx, with(nil, "account", account))
 }
 
 // AllHolds iterates over all open holds that the token may read, earliest expiry first.
@@ -85,12 +99,18 @@ func (c *Client) History(ctx context.Context, account string, order Order) iter.
 
 // Search iterates over the matching requests, newest first, including refused ones.
 func (c *Client) Search(ctx context.Context, search Search) iter.Seq2[Found, error] {
-	query := with(search.Span.query(), "q", search.Text, "account", search.Account, "by", search.By,
-		"amount", string(search.Amount))
+	query, err := filtered(search.Span.query(),
+		criterion{"Text", "q", search.Text}, criterion{"Account", "account", search.Account},
+		criterion{"Amount", "amount", search.Amount}, criterion{"By", "by", search.By})
+	if err != nil {
+		return failing[Found](err)
+	}
+	if search.Metadata != nil && len(search.Metadata) == 0 {
+		return failing[Found](invalid("bad_argument", "Metadata is empty: leave the field out to match everything"))
+	}
 	for key, value := range search.Metadata {
 		if strings.Contains(key, ":") {
-			err := invalid("bad_metadata", "the metadata key %s has a colon", quoted(key))
-			return func(yield func(Found, error) bool) { yield(Found{}, err) }
+			return failing[Found](invalid("bad_metadata", "the metadata key %s has a colon", quoted(key)))
 		}
 		query.Add("meta", key+":"+value)
 	}
@@ -116,7 +136,15 @@ func (c *Client) Receipt(ctx context.Context, id string) (*Receipt, error) {
 
 // AccountReceipt returns the proof of one account's movements in a request. It hides the others, such as a fee.
 func (c *Client) AccountReceipt(ctx context.Context, id, account string) (*Receipt, error) {
-	return get[Receipt](ctx, c, "requests/*/receipt", id, url.Values{"account": {account}})
+	if account == "" {
+		return nil, invalid("bad_name", "the account is empty: call Receipt to prove the whole request")
+	}
+	return get[Receipt](ctx, c, "requests/*/receipt", id, with(nil, "account", account))
+}
+
+func (c *Client) accounts(ctx context.Context, query url.Values) iter.Seq2[Account, error] {
+	return items(pages[listPage](ctx, c, "accounts", "", with(query, "limit", pageMax)),
+		func(page listPage) []Account { return page.Accounts })
 }
 
 func (c *Client) holds(ctx context.Context, query url.Values) iter.Seq2[HoldState, error] {
@@ -170,6 +198,14 @@ func pages[P interface{ next() string }](
 				return
 			}
 		}
+	}
+}
+
+// failing is a list whose only element is an error.
+func failing[T any](err *Error) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var none T
+		yield(none, err)
 	}
 }
 

@@ -175,7 +175,7 @@ func readResponse(incoming *http.Response, reader io.Reader, request request) (*
 		return result, err
 	case request.body == nil && isOK:
 		isJSON = bytes.HasPrefix(body, []byte("{")) && json.Valid(body)
-		result.isStale = isJSON && !request.isWitnessed && isMarkedStale(body)
+		result.isStale = isJSON && isMarkedStale(body)
 	default:
 		isJSON = result.reply.decode(body)
 	}

@@ -177,6 +177,10 @@ func (r *retries) mayStart(slot *slot, before time.Time) bool {
 
 func (r *retries) record(ctx context.Context, ended *attempt) {
 	r.running = slices.DeleteFunc(r.running, func(each *attempt) bool { return each == ended })
+	if ended.response != nil && ended.response == r.client.gateways.conflict.Load() {
+		r.halt(ended.response)
+		return
+	}
 	if time.Until(r.deadline) <= 0 || time.Since(ended.began) > r.timeout/4*3 {
 		r.client.gateways.slowAt.mark()
 	}
@@ -205,6 +209,15 @@ func (r *retries) record(ctx context.Context, ended *attempt) {
 	if r.open = unsettled(r.open); len(r.open) == 0 {
 		r.abandon()
 	}
+}
+
+// halt ends a write that no gateway may get. An earlier attempt keeps its outcome unknown.
+func (r *retries) halt(conflict *response) {
+	r.abandon()
+	for _, each := range r.open {
+		each.again(conflict.reply.asError(0).of(each.id))
+	}
+	r.open = nil
 }
 
 // abandon waits for the cancelled attempts, because only then is it certain whether they were sent.

@@ -167,12 +167,12 @@ func (s RefundAll) encode() (string, *fields) {
 }
 
 func (s Draw) encode() (string, *fields) {
-	op, body := Sweep{From: s.From, To: s.To, Asset: s.Asset, Memo: s.Memo}.encode()
-	return op, body.amount(s.Amount)
+	_, body := Sweep{From: s.From, To: s.To, Asset: s.Asset, Memo: s.Memo}.encode()
+	return "draw", body.amount(s.Amount)
 }
 
 func (s Sweep) encode() (string, *fields) {
-	return "draw", described(s.Asset, s.Memo).set("from", append([]string{}, s.From...)).required("to", s.To)
+	return "sweep", described(s.Asset, s.Memo).set("from", append([]string{}, s.From...)).required("to", s.To)
 }
 
 func (s Open) encode() (string, *fields) {

@@ -160,8 +160,8 @@ func (c *Client) ReopenPeriod(ctx context.Context, id, day string, options ...Wr
 	return c.write(ctx, id, "period/reopen", object().required("day", day), options)
 }
 
-// Attest records the totals of the accounts whose names start with prefix. The receipt of its id is the quorum's
-// statement of them.
+// Attest records the totals of the accounts under a prefix, or of all accounts for "*". The receipt of its id is the
+// quorum's statement of them.
 func (c *Client) Attest(ctx context.Context, id, prefix string, options ...WriteOption) (*Committed, error) {
 	return c.write(ctx, id, "attestations", object().set("prefix", prefix), options)
 }
@@ -188,19 +188,11 @@ func (c *Client) write(ctx context.Context, id, path string, body *fields, optio
 		}
 		option.apply(body)
 	}
-	done, err := c.post(ctx, id, path, nil, c.guarded(body))
+	done, err := c.post(ctx, id, path, nil, body)
 	if err != nil {
 		return nil, err
 	}
 	return done.committed, nil
-}
-
-// guarded keeps a dry run from paying. A 0.2.0 gateway ignores the parameter, but rejects a field that it does not know.
-func (c *Client) guarded(body *fields) *fields {
-	if c.isDryRun && body.values["metadata"] == nil {
-		body.set("metadata", struct{}{})
-	}
-	return body
 }
 
 func (cash Cash) encode() *fields {

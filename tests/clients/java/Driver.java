@@ -16,6 +16,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.Security;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Iterator;
@@ -36,12 +37,14 @@ import raftbank.Call;
 import raftbank.Capture;
 import raftbank.Event;
 import raftbank.EventOptions;
+import raftbank.EventStream;
 import raftbank.Hold;
 import raftbank.HoldState;
 import raftbank.Refund;
 import raftbank.RefusedException;
 import raftbank.Request;
 import raftbank.Span;
+import raftbank.Sweep;
 import raftbank.Transfer;
 import raftbank.UnknownOutcomeException;
 
@@ -269,6 +272,30 @@ public final class Driver {
 
   String statement(String account) {
     return bank.statement(account, Span.ALL).closing().toString();
+  }
+
+  void sweep(String id, String from, String to) {
+    bank.sweep(id, Sweep.of(List.of(from), to));
+  }
+
+  String balanceAt(String account, long height) {
+    return bank.balanceAt(account, Span.block(height)).balance().toString();
+  }
+
+  Long holdsOf(String account) {
+    try {
+      return bank.holds(account).count();
+    } catch (IllegalArgumentException invalid) {
+      return null;
+    }
+  }
+
+  List<Object> poll(String account, String cursor) {
+    List<String> ids = new ArrayList<>();
+    try (EventStream stream = bank.events(EventOptions.ALL.account(account).after(cursor).untilCaughtUp())) {
+      stream.forEach(event -> ids.add(event.id()));
+      return List.of(ids, stream.cursor());
+    }
   }
 
   List<String> facts(String holdId, String payment) {

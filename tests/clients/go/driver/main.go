@@ -41,6 +41,7 @@ var commands = map[string]any{
 	"export": export, "subscribe": subscribe, "next_event": next,
 	"pay_with_headers": payWithHeaders, "statement": statement, "facts": facts, "is_stale": isStale,
 	"record_log": recordLog, "warnings": warnings, "pay_while_polling": payWhilePolling,
+	"poll": poll, "sweep": sweep, "balance_at": balanceAt, "holds_of": holdsOf,
 	"expect_cluster": func(id string) { options.Cluster = id },
 	"close_soon":     func() { time.AfterFunc(100*time.Millisecond, bank.Close) },
 }
@@ -279,6 +280,41 @@ func statement(account string) (raftbank.Amount, error) {
 		return "", err
 	}
 	return found.Closing, nil
+}
+
+func sweep(id, from, to string) error {
+	_, err := bank.Sweep(ctx, id, raftbank.Sweep{From: []string{from}, To: to})
+	return err
+}
+
+func balanceAt(account string, height uint64) (raftbank.Amount, error) {
+	found, err := bank.BalanceAt(ctx, account, raftbank.Block(height))
+	if err != nil {
+		return "", err
+	}
+	return found.Balance, nil
+}
+
+func holdsOf(account string) (count int, err error) {
+	for _, err := range bank.Holds(ctx, account) {
+		if err != nil {
+			return 0, err
+		}
+		count++
+	}
+	return count, nil
+}
+
+func poll(account, cursor string) ([]any, error) {
+	ids := []string{}
+	polling := raftbank.EventOptions{Account: account, After: cursor, UntilCaughtUp: true, CaughtUpAt: &cursor}
+	for event, err := range bank.Events(ctx, polling) {
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, event.ID)
+	}
+	return []any{ids, cursor}, nil
 }
 
 func facts(holdID, payment string) []any {

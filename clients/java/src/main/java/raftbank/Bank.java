@@ -69,8 +69,9 @@ public final class Bank extends Reports implements AutoCloseable {
     }
 
     /**
-     * The id that {@code bankctl status} shows. Gateways of any other cluster execute nothing for this client. Default:
-     * the first cluster that the client reaches.
+     * The id that {@code bankctl status} shows. Gateways of any other cluster execute nothing for this client. Without
+     * it, the client stays with the first cluster that it reaches, and stops writing if two of its URLs serve different
+     * clusters.
      */
     public Builder cluster(String id) {
       cluster = Response.clusterId(Fields.require("cluster", id).strip());
@@ -293,7 +294,10 @@ public final class Bank extends Reports implements AutoCloseable {
     return write(id, "period/reopen", new Fields().text("day", day.toString()), options);
   }
 
-  /** Records the totals of the accounts under a prefix. The receipt of its id is the quorum's statement of them. */
+  /**
+   * Records the totals of the accounts under a prefix, or of all accounts for {@code *}. The receipt of its id is the
+   * quorum's statement of them.
+   */
   public Committed attest(String id, String prefix, WriteOption... options) {
     return write(id, "attestations", new Fields().text("prefix", Objects.requireNonNull(prefix, "prefix")), options);
   }
@@ -358,7 +362,6 @@ public final class Bank extends Reports implements AutoCloseable {
     for (WriteOption option : options) {
       option.addTo(body);
     }
-    return client.write(id, path, Query.NONE, body.guarded(client.isDryRun()),
-        reply -> Json.decode(reply, Committed.class));
+    return client.write(id, path, Query.NONE, body, reply -> Json.decode(reply, Committed.class));
   }
 }

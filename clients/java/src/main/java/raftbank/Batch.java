@@ -35,7 +35,7 @@ final class Batch {
           throw new IllegalArgumentException("a transfer of a batch cannot be forced; nothing was sent");
         }
         Fields row = Fields.alone(each.transfer()).text("id", each.id()).value("date", each.date());
-        byte[] encoded = row.metadata(each.metadata()).guarded(client.isDryRun()).encode(each.id());
+        byte[] encoded = row.metadata(each.metadata()).encode(each.id());
         rows.add(new Operation(each.id(), client.isDryRun(), encoded));
       } catch (IllegalArgumentException mistake) {
         throw new IllegalArgumentException(name + mistake.getMessage(), mistake);

@@ -12,8 +12,7 @@ import java.util.regex.Pattern;
 /** The settings of a {@link Bank} or of one of its views, which turn reads and writes into requests. */
 record Client(Gateways gateways, long timeoutNanos, boolean isDryRun, Map<String, String> headers) {
   private static final Pattern RESERVED_HEADER = Pattern.compile("(?i)accept|accept-encoding|authorization|connection"
-      + "|content-.*|event-stream-version|expect|host|idempotency-key|last-event-id|raftbank-cluster"
-      + "|transfer-encoding|upgrade");
+      + "|content-.*|expect|host|idempotency-key|last-event-id|raftbank-cluster|transfer-encoding|upgrade");
 
   /** An error shows no value, because a value may be a secret. */
   Client withHeaders(Map<String, String> extra) {

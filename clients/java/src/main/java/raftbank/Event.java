@@ -31,16 +31,6 @@ public record Event(
     holdMetadata = Json.orEmpty(holdMetadata);
   }
 
-  /** The constructor of 0.7.0. */
-  public Event(
-      String cursor, String id, String by, String verb, String outcome, long height, Instant time, LocalDate date,
-      String asset, String memo, Map<String, String> metadata, String holdId, String refundOf, String from, String to,
-      String account, BigDecimal amount, List<Movement> movements, HoldState hold, String transaction, Integer step,
-      boolean last) {
-    this(cursor, id, by, verb, outcome, height, time, date, asset, memo, metadata, holdId, refundOf, from, to, account,
-        amount, movements, hold, transaction, step, last, null);
-  }
-
   /** False if the ledger refused the request. */
   public boolean isCommitted() {
     return "committed".equals(outcome);

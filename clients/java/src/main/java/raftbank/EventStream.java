@@ -79,6 +79,14 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
     }
   }
 
+  /**
+   * The position that the stream has reached, or null before it has one. Store it when a stream that is
+   * {@link EventOptions#untilCaughtUp} has ended, so that the next poll skips the blocks that had no event for it.
+   */
+  public String cursor() {
+    return cursor;
+  }
+
   /** Ends the iteration, even while it waits. */
   @Override
   public void close() {
@@ -246,6 +254,7 @@ public final class EventStream implements Iterable<Event>, AutoCloseable {
       return schedule.rejected(link) ? new WrongUsageException(problem) : null;
     }
     if (refusal != null && refusal.isOtherCluster()) {
+      client.gateways().noteConflict(link);
       rejection = new NotExecutedException(refusal.problem());
       return schedule.rejected(link) ? rejection : null;
     }

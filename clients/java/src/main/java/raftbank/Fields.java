@@ -50,9 +50,9 @@ final class Fields {
       return op("reverse", s.asset(), s.memo()).text("request", s.payment()).value("step", s.step())
           .flag("force", s.force());
     } else if (step instanceof Draw s) {
-      return of(new Sweep(s.from(), s.to(), s.asset(), s.memo())).amount(s.amount());
+      return op("draw", s.asset(), s.memo()).value("from", s.from()).text("to", s.to()).amount(s.amount());
     } else if (step instanceof Sweep s) {
-      return op("draw", s.asset(), s.memo()).value("from", s.from()).text("to", s.to());
+      return op("sweep", s.asset(), s.memo()).value("from", s.from()).text("to", s.to());
     }
     Open open = (Open) require("a step", step);
     return op("open", open.asset(), null).text("account", open.account()).overdraft(open.overdraft());
@@ -127,14 +127,6 @@ final class Fields {
   String take(String name) {
     JsonElement value = json.remove(name);
     return Query.segment(name, value.getAsString());
-  }
-
-  /** Keeps a dry run from paying. A 0.2.0 gateway ignores the parameter, but rejects a field that it does not know. */
-  Fields guarded(boolean isDryRun) {
-    if (isDryRun && !json.has("metadata")) {
-      json.add("metadata", new JsonObject());
-    }
-    return this;
   }
 
   /** Runs once for each write, so that every attempt is the same request. */

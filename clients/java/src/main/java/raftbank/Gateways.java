@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 
@@ -16,16 +17,23 @@ import java.util.concurrent.atomic.AtomicReference;
 final class Gateways {
   static final System.Logger LOG = System.getLogger("raftbank");
   private static final List<Integer> GENERIC_ERRORS = List.of(400, 401, 403, 429);
+  /** The longest that a dead gateway delays a client's first write. */
+  private static final long SURVEY_MAX = TimeUnit.SECONDS.toNanos(2);
 
   final List<Link> links;
   /** Where the next call starts. */
   final AtomicReference<Link> current;
   /** Null until it is known. */
   final AtomicReference<String> cluster;
+  /** Takes the place of every write's response, once gateways that must agree have named two clusters. */
+  final AtomicReference<Response> conflict = new AtomicReference<>();
   /** When a call last timed out, or waited for over three quarters of its timeout. */
   volatile long slowAt = longAgo();
   /** When a failure last changed {@link #current}. */
   volatile long movedAt = longAgo();
+  /** There are several gateways, and nothing says which of their clusters is the right one. */
+  private final boolean mustAgree;
+  private volatile boolean isSurveyed;
   private final Set<Link> introduced = ConcurrentHashMap.newKeySet();
   private final Set<Link> passingHeader = ConcurrentHashMap.newKeySet();
 
@@ -33,6 +41,7 @@ final class Gateways {
     this.links = links;
     this.current = new AtomicReference<>(links.get(0));
     this.cluster = new AtomicReference<>(cluster);
+    this.mustAgree = cluster == null && links.size() > 1;
   }
 
   /** As a {@code System.nanoTime()}. */
@@ -43,12 +52,18 @@ final class Gateways {
   Response send(Attempt attempt) throws Link.Failure {
     Link link = attempt.link;
     boolean isWrite = attempt.request.body() != null;
-    Response probe = isWrite && !introduced.contains(link) ? identify(attempt) : null;
+    Response probe = isWrite && !introduced.contains(link) && conflict.get() == null ? identify(attempt) : null;
     if (probe != null) {
       // A proxy may forward only some routes or methods, so its rejection does not stop the write.
       boolean isUnavailable = Response.isTemporary(probe.status()) && probe.status() != 501;
       if (isUnavailable || (probe.isFromGateway() && probe.status() == 401)) {
-        return probe;
+        return Objects.requireNonNullElse(conflict.get(), probe);
+      }
+    }
+    if (isWrite) {
+      survey(attempt);
+      if (conflict.get() != null) {
+        return conflict.get();
       }
     }
     Response response = ask(attempt, attempt.request);
@@ -66,10 +81,7 @@ final class Gateways {
     if (isWrite && response.hasNewOutcome()) {
       link.heardAt = System.nanoTime();
     }
-    if (response.isSuccess() && response.cluster() == null && passingHeader.contains(link)) {
-      // The gateway was rolled back, or a cache has responded. The next write's probe finds out which.
-      introduced.remove(link);
-    } else if (response.isSuccess() && isWrite) {
+    if (response.isSuccess() && isWrite) {
       introduced.add(link);
     }
     // Then nothing gets through this URL.
@@ -90,11 +102,17 @@ final class Gateways {
       return null;
     }
     introduced.remove(link);
-    JsonObject problem = new JsonObject();
-    problem.addProperty("code", Response.OTHER_CLUSTER);
-    problem.addProperty("detail",
-        link.base + " serves cluster " + found + ", but this client uses cluster " + cluster.get());
-    return new Response(503, TimeUnit.SECONDS.toNanos(1), problem, true, null);
+    noteConflict(link);
+    return otherCluster(link.base + " serves cluster " + found + ", but this client uses cluster " + cluster.get());
+  }
+
+  /** Stops all writes for good. Either cluster may be the old ledger, and the same id would pay in both. */
+  void noteConflict(Link other) {
+    if (mustAgree && cluster.get() != null) {
+      conflict.compareAndSet(null, otherCluster("the gateways serve different clusters, so this client sends no "
+          + "writes: " + other.base + " serves another cluster than " + cluster.get()
+          + ". Pass the id that `bankctl status` shows to Builder.cluster, or remove the old gateway"));
+    }
   }
 
   /**
@@ -111,11 +129,41 @@ final class Gateways {
     }
   }
 
+  /** Asks the other gateways for their cluster before the client's first write. Those that fail are ignored. */
+  private void survey(Attempt write) throws Link.Failure {
+    if (!mustAgree || isSurveyed || conflict.get() != null) {
+      return;
+    }
+    long now = System.nanoTime();
+    long deadline = now + Math.min((write.deadline - now) / 10, SURVEY_MAX);
+    List<Link> others = links.stream().filter(link -> !link.equals(write.link) && !introduced.contains(link)).toList();
+    CountDownLatch running = new CountDownLatch(others.size());
+    for (Link link : others) {
+      Attempt attempt = new Attempt(link, write.request, deadline, unused -> Patience.until(deadline));
+      attempt.needsTurn = false;
+      Watch.inBackground(() -> {
+        try {
+          identify(attempt);
+        } catch (Link.Failure ignored) {
+          // This gateway is probed again before it gets a write.
+        } finally {
+          running.countDown();
+        }
+      });
+    }
+    try {
+      running.await(deadline - System.nanoTime(), TimeUnit.NANOSECONDS);
+    } catch (InterruptedException interrupt) {
+      throw write.link.failure(interrupt, false);
+    }
+    isSurveyed = true;
+  }
+
   /** Learns the gateway's cluster before the first write, whose reply may be lost. */
   private Response identify(Attempt attempt) throws Link.Failure {
     Link.Request write = attempt.request;
     Response status = probe(attempt, Link.Request.status(write.headers()));
-    if (status.isFromGateway() || status.status() >= 500 || cluster.get() != null || links.size() == 1) {
+    if (status.isFromGateway() || status.status() >= 500 || !mustAgree) {
       return status;
     }
     // A write without an id executes nothing, but its error names the cluster.
@@ -125,22 +173,26 @@ final class Gateways {
   /** Where the cluster header gets through, its absence unmasks a proxy whose errors look like a gateway's. */
   private Response ask(Attempt attempt, Link.Request request) throws Link.Failure {
     Response response = attempt.link.exchange(request, cluster.get(), attempt);
+    if (response.isOtherCluster()) {
+      noteConflict(attempt.link);
+    }
     if (response.cluster() != null) {
       passingHeader.add(attempt.link);
       return response;
     }
     boolean isAmbiguous = response.isFromGateway() && GENERIC_ERRORS.contains(response.status());
-    // Reads send no probe, so they stop expecting the header as soon as it is in doubt.
-    boolean expectsHeader =
-        passingHeader.contains(attempt.link) && (request.body() != null || introduced.contains(attempt.link));
-    return isAmbiguous && expectsHeader ? response.asForeign() : response;
+    return isAmbiguous && passingHeader.contains(attempt.link) ? response.asForeign() : response;
+  }
+
+  private static Response otherCluster(String detail) {
+    JsonObject problem = new JsonObject();
+    problem.addProperty("code", Response.OTHER_CLUSTER);
+    problem.addProperty("detail", detail);
+    return new Response(503, TimeUnit.SECONDS.toNanos(1), problem, true, null);
   }
 
   private Response probe(Attempt attempt, Link.Request request) throws Link.Failure {
     Response response = ask(attempt, request);
-    if (response.isSuccess() && response.cluster() == null) {
-      passingHeader.remove(attempt.link);
-    }
     return Objects.requireNonNullElse(checkCluster(attempt.link, response.status(), response.namedCluster()), response);
   }
 }

@@ -28,11 +28,4 @@ public record HoldState(
   public HoldState {
     metadata = Json.orEmpty(metadata);
   }
-
-  /** The constructor of 0.7.0. */
-  public HoldState(
-      String id, String status, String from, String to, String asset, BigDecimal amount, BigDecimal held,
-      BigDecimal captured, Instant expires) {
-    this(id, status, from, to, asset, amount, held, captured, expires, null, null);
-  }
 }

@@ -147,8 +147,7 @@ final class Link {
   /** Opens an event stream, up to its headers. */
   void subscribe(Request request, String cluster, String cursor, Body body, Patience patience)
       throws IOException, InterruptedException {
-    HttpRequest.Builder outgoing =
-        builder(request, cluster).header("Accept", "text/event-stream").header("Event-Stream-Version", "2");
+    HttpRequest.Builder outgoing = builder(request, cluster).header("Accept", "text/event-stream");
     if (cursor != null) {
       outgoing.header("Last-Event-ID", cursor);
     }

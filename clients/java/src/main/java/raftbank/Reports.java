@@ -4,7 +4,6 @@ import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Objects;
 import java.util.Spliterator;
 import java.util.Spliterators;
 import java.util.function.Consumer;
@@ -35,10 +34,20 @@ public abstract sealed class Reports permits Bank {
     return get(path(account), Query.NONE.with("at", Fields.require("at", at)), Account.class);
   }
 
-  /** The accounts whose names start with a prefix, ordered by name. */
+  /**
+   * The accounts under a prefix, ordered by name. The prefix {@code sales} selects {@code sales} and {@code sales:eu},
+   * and {@code sales*} also selects {@code salestax}.
+   */
   public Stream<Account> accounts(String prefix) {
-    Query query = FULL_PAGES.with("prefix", Objects.requireNonNull(prefix, "prefix").isEmpty() ? null : prefix);
-    return items("accounts", query, "accounts", Account.class);
+    if (prefix.isEmpty()) {
+      throw new IllegalArgumentException("the prefix is empty: call allAccounts to list every account");
+    }
+    return items("accounts", FULL_PAGES.with("prefix", prefix), "accounts", Account.class);
+  }
+
+  /** All accounts that the token may read, ordered by name. */
+  public Stream<Account> allAccounts() {
+    return items("accounts", FULL_PAGES, "accounts", Account.class);
   }
 
   /** A hold, whether it is open or has ended. */

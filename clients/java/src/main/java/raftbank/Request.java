@@ -44,27 +44,6 @@ public record Request(
     refunds = Json.orEmpty(refunds);
   }
 
-  /** The constructor of 0.8.0. */
-  public Request(
-      String id, String by, String verb, String outcome, long height, Instant time, LocalDate date, String asset,
-      String memo, Map<String, String> metadata, String holdId, String refundOf, String from, String to, String account,
-      BigDecimal amount, List<RecordedStep> steps, List<Movement> transfers, List<Movement> effects,
-      List<Movement> movements, Payment payment, HoldState hold, List<Movement> refundable,
-      List<RecordedRefund> refunds) {
-    this(id, by, verb, outcome, height, time, date, asset, memo, metadata, holdId, refundOf, from, to, account, amount,
-        steps, transfers, effects, movements, payment, hold, refundable, refunds, false);
-  }
-
-  /** The constructor of 0.7.0. */
-  public Request(
-      String id, String by, String verb, String outcome, long height, Instant time, LocalDate date, String asset,
-      String memo, Map<String, String> metadata, String holdId, String refundOf, String from, String to, String account,
-      BigDecimal amount, List<RecordedStep> steps, List<Movement> transfers, List<Movement> effects,
-      List<Movement> movements, Payment payment, HoldState hold, List<Movement> refundable) {
-    this(id, by, verb, outcome, height, time, date, asset, memo, metadata, holdId, refundOf, from, to, account, amount,
-        steps, transfers, effects, movements, payment, hold, refundable, null);
-  }
-
   /** False if the ledger refused the request. */
   public boolean isCommitted() {
     return "committed".equals(outcome);

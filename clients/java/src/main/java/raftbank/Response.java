@@ -27,7 +27,6 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
   private static final List<String> DISTINCT_CODES =
       List.of("id_reused", "no_leader", "no_quorum", OTHER_CLUSTER, "too_many_requests");
   private static final Pattern CLUSTER_ID = Pattern.compile("[0-9a-fA-F]{64}");
-  private static final Pattern WITNESSED = Pattern.compile("[?&]witnessed=(?!false)");
   private static final String FOREIGN = "the response is apparently not from a raftbank gateway";
   private static final int JSON_BYTES_MAX = 64 << 20;
   private static final int FILE_BYTES_MAX = 500 << 20;
@@ -116,10 +115,10 @@ record Response(int status, long retryAfterNanos, JsonObject body, boolean isFro
     return isFromGateway && status < 300;
   }
 
-  /** Whether another gateway may know more. With {@code witnessed}, the mark only says that the witnesses lag. */
+  /** Whether another gateway may know more. */
   boolean isStale(Link.Request request) {
     boolean isMarked = body.get("stale") instanceof JsonPrimitive mark && mark.isBoolean() && mark.getAsBoolean();
-    return isMarked && isSuccess() && request.body() == null && !WITNESSED.matcher(request.target()).find();
+    return isMarked && isSuccess() && request.body() == null;
   }
 
   /** Whether a write, or a row of a batch, was committed or refused just now, which takes a quorum. */

@@ -161,6 +161,8 @@ final class Retries {
     if (result.failure() != null) {
       boolean isFinal = reschedule(attempt, result.failure());
       Client.unsettled(operations).forEach(each -> each.lost(result.failure(), isFinal));
+    } else if (result.response().equals(gateways.conflict.get())) {
+      halt(result.response().problem());
     } else if (result.response().isStale(attempt.request)) {
       stale = result.response();
       schedule.failed(attempt.link, Schedule.REJECTED);
@@ -187,6 +189,13 @@ final class Retries {
     } else {
       response.deliverTo(operations, attempt.isSent, isFinal);
     }
+  }
+
+  /** Ends a write that no gateway may get. An earlier attempt keeps its outcome unknown. */
+  private void halt(Problem conflict) {
+    abandon();
+    open.forEach(each -> each.abandoned(conflict.code(), conflict.message()));
+    open = List.of();
   }
 
   private void abandon() {

@@ -26,6 +26,8 @@ final class Watch implements Patience {
   private final long silentAfter;
   private long checkAt;
   private volatile Body awaited;
+  /** When it began, or when bytes last arrived for an earlier request of this attempt, such as a probe. */
+  private volatile long earlierActiveAt;
 
   Watch(Client client, Link link, Link.Request request, List<Operation> operations, long deadline) {
     this.client = client;
@@ -34,6 +36,7 @@ final class Watch implements Patience {
     left = deadline - attempt.startedAt;
     silentAfter = Math.min(Math.max(left / 3, SILENT_MIN), SILENT_MAX);
     checkAt = attempt.startedAt + silentAfter / 3;
+    earlierActiveAt = attempt.startedAt;
   }
 
   static void inBackground(Runnable work) {
@@ -44,6 +47,7 @@ final class Watch implements Patience {
 
   @Override
   public long nanos(Body awaited) throws HttpTimeoutException {
+    earlierActiveAt = activeAt();
     this.awaited = awaited;
     if (System.nanoTime() - checkAt >= 0) {
       checkAt = System.nanoTime() + (check.getAsBoolean() ? POLL : silentAfter / 10);
@@ -94,8 +98,10 @@ final class Watch implements Patience {
     return Patience.until(hasEnded ? System.nanoTime() : deadline);
   }
 
+  /** Only arriving bytes count, so that the wait for other gateways does not postpone the repeat of a lost write. */
   private long activeAt() {
-    return awaited == null ? attempt.startedAt : awaited.activeAt;
+    Body body = awaited;
+    return body == null || body.head == null ? earlierActiveAt : body.activeAt;
   }
 
   /** A call with a single gateway has nowhere else to go. */

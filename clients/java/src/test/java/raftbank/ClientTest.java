@@ -11,6 +11,7 @@ import com.sun.net.httpserver.HttpServer;
 import com.sun.net.httpserver.HttpsConfigurator;
 import com.sun.net.httpserver.HttpsServer;
 import java.io.IOException;
+import java.math.BigDecimal;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
@@ -21,6 +22,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import javax.net.ssl.KeyManagerFactory;
@@ -81,12 +83,25 @@ class ClientTest {
         () -> bank.transfer("a", pay("1").withMemo("🎉".substring(0, 1))), () -> bank.holds(null),
         () -> bank.accountReceipt("a", null), () -> EventOptions.ALL.after(""), () -> Search.ALL.account(null),
         () -> bank.hold("a", Hold.of("a", "b", eur("1"), Duration.ofMillis(600))),
+        () -> bank.accounts(""), () -> Span.of("", null),
         () -> Bank.builder("http://bank.example").token("t").build())) {
       assertThrows(IllegalArgumentException.class, mistake);
     }
     for (String id : List.of(" a", "\"a\"", "a/1")) {
       assertEquals("bad_id", assertThrows(WrongUsageException.class, () -> bank.transfer(id, pay("1"))).code());
     }
+  }
+
+  @Test
+  void rawCallDropsNoNullThatLimitsIt() throws IOException {
+    record Reversal(BigDecimal amount, Integer step, String memo) {}
+    for (Reversal body : List.of(new Reversal(null, 0, ""), new Reversal(eur("1"), null, ""))) {
+      assertThrows(IllegalArgumentException.class, () -> Call.post("a", "/v1/requests/p/reverse", body));
+      Map<String, Object> transaction = Map.of("steps", List.of(body));
+      assertThrows(IllegalArgumentException.class, () -> Call.post("a", "/v1/transactions", transaction));
+    }
+    Call lacksMemo = Call.post("a", "/v1/requests/p/reverse", new Reversal(eur("1"), 0, null));
+    assertEquals(1, serve(respond(201, COMMITTED)).call(lacksMemo, Committed.class).height());
   }
 
   @Test

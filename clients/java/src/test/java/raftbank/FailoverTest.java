@@ -1,7 +1,6 @@
 package raftbank;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static raftbank.ClientTest.respond;
@@ -65,13 +64,6 @@ class FailoverTest {
   void stop() {
     LOG.setFilter(null);
     servers.forEach(server -> server.stop(0));
-  }
-
-  @Test
-  void laggingWitnessesAreNoReasonToAskElsewhere() throws IOException {
-    Bank bank = bank(gateway(READY, STALE), gateway(READY, CURRENT));
-    assertTrue(bank.call(Call.get("/v1/checkpoint").with("witnessed", true), Request.class).stale());
-    assertFalse(bank.call(Call.get("/v1/checkpoint").with("witnessed", false), Request.class).stale());
   }
 
   @Test

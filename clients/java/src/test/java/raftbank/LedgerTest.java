@@ -130,8 +130,9 @@ class LedgerTest {
     assertValues("{tier=gold}, Optional[5.00], true", kim.metadata(), kim.overdraft().limit(), kim.frozen());
     bank.unfreeze("thaw", "kim");
     bank.closeAccount("close", "kim");
-    assertTrue(bank.accounts("k").findFirst().orElseThrow().closed());
-    assertValues("100.00", bank.attest("sums", "a").totals().get(0).positive());
+    assertTrue(bank.accounts("k*").findFirst().orElseThrow().closed());
+    assertTrue(bank.allAccounts().map(Account::name).toList().containsAll(List.of("ada", "kim", "shop")));
+    assertValues("100.00", bank.attest("sums", "a*").totals().get(0).positive());
 
     bank.closePeriod("books", LocalDate.of(2020, 1, 31));
     bank.reopenPeriod("again", LocalDate.of(2020, 1, 11));
