@@ -98,8 +98,8 @@ async fn serve_connection(
     let _ = stream.set_nodelay(true);
     // The kernel drops a client that has stopped reading. One that reads slowly is kept.
     let _ = set_tcp_user_timeout(&stream, UNREAD_MS_MAX);
-    // Without chunks, as in HTTP/1.0 and so behind a default nginx, an orderly close marks the end of a body. Only a
-    // reset tells that it was cut off, so that is the default: it also holds if this process is killed.
+    // Some clients take an orderly close for the end of a body, whatever its framing says. None overlooks a reset, so
+    // that is the default: it also holds if this process is killed.
     let _ = set_socket_linger(&stream, Some(Duration::ZERO));
     let ended = match tls {
         None => serve_http(&mut stream, peer, place, routes, stopping).await,

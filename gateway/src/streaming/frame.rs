@@ -11,12 +11,15 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH};
 use axum::response::Response;
 use futures_util::stream::{self, StreamExt};
 
+use super::HasEndMarker;
+
 /// Frames a body. One that fails is not read any further, so it gets no closing line.
 pub fn framed(mut response: Response) -> Response {
     // Random, so that no memo can imitate the closing line.
     let nonce: u128 = rand::random();
     let line = |word: &str| stream::once(ready(Ok(Bytes::from(format!("; raftbank {word} {nonce:032x}\n")))));
     response.headers_mut().remove(CONTENT_LENGTH);
+    response.extensions_mut().insert(HasEndMarker);
     response.map(|body| Body::from_stream(line("begin").chain(body.into_data_stream()).chain(line("end"))))
 }
 

@@ -23,9 +23,9 @@ impl Default for Spool {
 
 impl Spool {
     /// Appends text. An error surfaces as the first piece.
-    pub fn push(&mut self, text: &str) {
+    pub fn push(&mut self, text: impl AsRef<[u8]>) {
         if let Ok(file) = &mut self.0
-            && let Err(error) = file.write_all(text.as_bytes())
+            && let Err(error) = file.write_all(text.as_ref())
         {
             self.0 = Err(error);
         }

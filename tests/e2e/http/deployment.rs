@@ -2,7 +2,7 @@
 //! from a directory service.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -14,6 +14,8 @@ use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
 use raftbank_tests::process::{Process, free_address, preload};
 use serde_json::json;
+
+use super::streaming::long_ledger;
 
 const NGINX: &str = "/usr/sbin/nginx";
 
@@ -61,6 +63,14 @@ fn fetch(url: &str, arguments: &[&str]) -> String {
     String::from_utf8(curl(url, arguments).output().unwrap().stdout).unwrap()
 }
 
+/// Starts nginx with these directives in its `http` block.
+fn nginx(dir: &Path, directives: &str) -> Process {
+    let mut config = "daemon off; master_process off; pid nginx.pid; events {}\nhttp { access_log off;\n".to_owned();
+    config.extend(["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path temp;\n")));
+    fs::write(dir.join("nginx.conf"), config + directives + "}").unwrap();
+    Process::spawn(Command::new(NGINX).arg("-p").arg(dir).args(["-c", "nginx.conf"])).unwrap()
+}
+
 async fn start() -> (Cluster, Gateway) {
     let cluster = Cluster::start(Plan::new(1)).await.unwrap();
     let gateway = Gateway::start(&cluster).await.unwrap();
@@ -80,17 +90,13 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
     let forwarding = "proxy_http_version 1.1; include /etc/nginx/proxy_params;";
     let sites = [("https", ""), ("https", forwarding), ("http", forwarding)];
     let sites = sites.map(|(scheme, directives)| (scheme, directives, free_address().unwrap()));
-    let mut config = "daemon off; master_process off; pid nginx.pid; events {}\nhttp { access_log off;\n\
-                      ssl_certificate nginx.pem; ssl_certificate_key nginx.key;\n"
-        .to_owned();
-    config.extend(["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|kind| format!("{kind}_temp_path temp;\n")));
-    config.extend(sites.map(|(scheme, directives, address)| {
+    let servers = sites.map(|(scheme, directives, address)| {
         let ssl = if scheme == "https" { "ssl" } else { "" };
         let upstream = gateway.address;
         format!("server {{ listen {address} {ssl}; location / {{ proxy_pass http://{upstream}; {directives} }} }}\n")
-    }));
-    fs::write(dir.join("nginx.conf"), config + "}").unwrap();
-    let _nginx = Process::spawn(Command::new(NGINX).arg("-p").arg(&dir).args(["-c", "nginx.conf"])).unwrap();
+    });
+    let _nginx =
+        nginx(&dir, &format!("ssl_certificate nginx.pem; ssl_certificate_key nginx.key;\n{}", servers.concat()));
 
     let bearer = |token: &str| format!("Authorization: Bearer {token}");
     for (number, (scheme, directives, address)) in sites.into_iter().enumerate() {
@@ -113,6 +119,34 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
         assert!(lines.any(|line| line.unwrap().contains(&id)), "{scheme} {directives}: no event");
     }
     assert_eq!(gateway.ask("", "GET /metrics", &[], None).unwrap().status, 200, "a local client needs no token");
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn through_two_default_nginx_hops_an_export_is_whole_or_curl_fails() {
+    if !are_installed(&[NGINX, "curl"]) {
+        return;
+    }
+    let mut api = long_ledger().await;
+    let [outer, inner] = [(); 2].map(|()| free_address().unwrap());
+    let hops = [(outer, inner), (inner, api.gateway.address)];
+    let servers =
+        hops.map(|(from, to)| format!("server {{ listen {from}; location / {{ proxy_pass http://{to}; }} }}"));
+    let _nginx = nginx(&api.cluster.file(""), &servers.concat());
+    eventually("nginx listens", || TcpStream::connect(outer).is_ok());
+    let bearer = format!("Authorization: Bearer {}", api.token);
+    let url = format!("http://{outer}/v1/export?format=csv");
+    let export = || curl(&url, &["--fail", "--no-include", "-H", &bearer]);
+    let whole = export().output().unwrap();
+    assert!(whole.status.success(), "{}", whole.status);
+    assert!(whole.stdout == api.cluster.ctl(0).text(&["export", "--format", "csv"]).unwrap().as_bytes());
+
+    let mut download = export().stdout(Stdio::piped()).spawn().unwrap();
+    download.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    api.gateway.restart().await.unwrap();
+    let rest = download.wait_with_output().unwrap();
+    // The proxies may have buffered all of it.
+    assert_eq!(rest.status.success(), 1 + rest.stdout.len() == whole.stdout.len(), "{} bytes", rest.stdout.len());
 }
 
 #[tokio::test]

@@ -18,7 +18,7 @@ const REQUESTS: usize = 40;
 const LEGS: usize = 50;
 
 /// Gives `a0` a statement of 16 MB, which is more than the buffers between a node and a reader hold.
-async fn long_ledger() -> Api {
+pub(super) async fn long_ledger() -> Api {
     let api = Api::upgraded(Plan::new(1)).await;
     let request = with_long_metadata(steps(vec![op("transfer", transfer("a0", "a1", "1")); LEGS]));
     for number in 0..REQUESTS {
@@ -98,7 +98,9 @@ async fn stalled_readers_are_bounded_and_block_neither_payments_nor_short_report
     assert_eq!(api.get(&format!("{STATEMENT}?limit=1")).status, 200);
 
     let other = api.add_token("other --role read");
-    let mut others: Vec<_> = (0..6).map(|_| open(&other)).collect();
+    // A download that waits in a temporary file counts too, and also ends with its token.
+    let buffered = Response::open(&api, &other, STATEMENT, "1.0");
+    let mut others: Vec<_> = (0..5).map(|_| open(&other)).collect();
     assert_eq!(api.get_as(&other, STATEMENT).code(), "overloaded");
     assert!(api.get_as(&other, "/v1/accounts/a2/statement").headers.contains_key("content-length"));
 
@@ -111,6 +113,7 @@ async fn stalled_readers_are_bounded_and_block_neither_payments_nor_short_report
     api.gateway.token(&["revoke", "other"]).unwrap();
     eventually("the token is revoked", || api.get_as(&other, "/v1/status").status == 401);
     assert!(others.pop().unwrap().read().is_err());
+    assert!(buffered.read().is_err());
 
     readers.push(open(&api.token));
     readers.clear();
@@ -125,8 +128,8 @@ async fn a_report_that_fails_midway_does_not_look_complete() {
     drop(abandoned.stdout.take());
     assert!(abandoned.wait().unwrap().success(), "a closed pipe is no failure");
 
-    let requests = [(STATEMENT, "1.1"), (STATEMENT, "1.0"), ("/v1/export?format=hledger", "1.0")];
-    let responses = requests.map(|(path, version)| Response::open(&api, &api.token, path, version));
+    let requests = [STATEMENT, "/v1/export?format=hledger"];
+    let responses = requests.map(|path| Response::open(&api, &api.token, path, "1.1"));
     let mut framed = Response::open(&api, &api.token, "/v1/export?format=csv&framed=true", "1.0");
     let commands = [
         ("-o json statement a0", "{\"error\":"),
@@ -174,8 +177,9 @@ async fn a_stalled_chain_export_blocks_no_payment_and_fails_when_cut_off() {
     }
     let auditor = api.add_token("auditor --role audit");
     let chain = api.cluster.ctl(0).text(&["export"]).unwrap();
-    let [whole, mut cut] =
-        ["1.1", "1.0"].map(|version| Response::open(&api, &auditor, "/v1/export?format=chain", version));
+    let whole = Response::open(&api, &auditor, "/v1/export?format=chain", "1.1");
+    // Only a framed body is streamed without chunks, and so shows where the pieces end.
+    let mut cut = Response::open(&api, &auditor, "/v1/export?format=chain&framed=true", "1.0");
     api.commit("/v1/transfers", "meanwhile", &transfer("a0", "a1", "1"));
     assert!(whole.read().unwrap() == chain.as_bytes());
 
@@ -184,6 +188,22 @@ async fn a_stalled_chain_export_blocks_no_payment_and_fails_when_cut_off() {
     let mut received = Vec::new();
     assert_eq!(cut.body.read_to_end(&mut received).unwrap_err().kind(), ErrorKind::ConnectionReset);
     assert!(!received.ends_with(b"\n"), "whole lines would verify as a chain");
+}
+
+#[tokio::test]
+async fn a_long_download_has_a_length_for_http_1_0() {
+    let api = Api::upgraded(Plan::new(1)).await;
+    let request = with_long_metadata(linked(&[("a0", "a1", "1"); LEGS]));
+    for number in 0..4 {
+        _ = api.commit("/v1/transfers/linked", &format!("long-{number}"), &request);
+    }
+    for path in [STATEMENT, "/v1/export?format=csv"] {
+        let [chunked, delimited] = ["1.1", "1.0"].map(|version| Response::open(&api, &api.token, path, version));
+        assert!(chunked.head.contains("transfer-encoding: chunked"), "{}", chunked.head);
+        let whole = chunked.read().unwrap();
+        assert!(delimited.head.contains(&format!("content-length: {}\r\n", whole.len())), "{}", delimited.head);
+        assert!(delimited.read().unwrap() == whole, "{path}");
+    }
 }
 
 #[tokio::test]

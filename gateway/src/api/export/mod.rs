@@ -63,15 +63,17 @@ struct Export {
     /// `hledger`, `beancount`, `csv` or `chain`.
     #[param(inline)]
     format: Format,
-    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a block height.
+    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a height such as
+    /// `block:120`.
     from: Option<String>,
     /// End of the period, in the same formats. Default: now.
     to: Option<String>,
     /// Add a first line `; raftbank begin NONCE` and, if the export is complete, a last line `; raftbank end NONCE`.
     framed: Option<bool>,
-    /// `PREFIX=TYPE`, for hledger and beancount: gives the accounts that start with the prefix the type `asset`,
-    /// `liability`, `equity`, `income` or `expense`, and uses accountants' signs. Repeatable; the longest prefix wins.
-    /// Other accounts are liabilities, and `world` is an asset.
+    /// `PREFIX=TYPE`, for hledger and beancount: gives the accounts under the prefix the type `asset`, `liability`,
+    /// `equity`, `income` or `expense`, and uses accountants' signs. Repeatable; the longest prefix wins. `sales` covers
+    /// `sales:eu`, but only `sales*` covers `salestax`. A prefix that no account has is an error. Other accounts are
+    /// liabilities, and `world` is an asset.
     #[expect(dead_code, reason = "it is here for the API's description, and is read as a repeated parameter")]
     account_type: Option<Vec<String>>,
 }
