@@ -3,7 +3,8 @@
 //! Modules depend only on their own layer and those below it:
 //!
 //! 1. Process: [`program`] starts and stops the gateway, and [`listen`] accepts connections.
-//! 2. [`router`] mounts the handlers, and measures their responses.
+//! 2. [`router`] mounts the handlers, and measures their responses. It refuses input that the API's
+//!    [`operations`] do not take.
 //! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests, and
 //!    [`streaming`] sends their long responses.
 //! 4. Shared state: [`app`] holds [`tokens`], [`limits`], [`assets`], [`keys`], [`events`] and [`metrics`];
@@ -20,6 +21,7 @@
 #![allow(unused_qualifications)]
 
 pub mod access_log;
+mod admission;
 pub mod api;
 pub mod app;
 pub mod args;
@@ -36,6 +38,7 @@ pub mod link;
 pub mod listen;
 pub mod metrics;
 pub mod monitoring;
+pub mod operations;
 pub mod position;
 pub mod problem;
 pub mod program;

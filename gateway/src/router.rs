@@ -8,7 +8,7 @@ use std::time::Instant;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::{HeaderValue, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::FutureExt;
@@ -18,16 +18,16 @@ use crate::access_log::{self, Line};
 use crate::app::App;
 use crate::caller::{Peer, bearer_secret};
 use crate::identity::{self, Identity};
-use crate::monitoring::OperationIds;
+use crate::operations::{Operation, Operations};
 use crate::problem::Problem;
-use crate::{api, monitoring, ui};
+use crate::{admission, api, monitoring, streaming, ui};
 
 /// Every route that the gateway serves.
 #[derive(Debug)]
 pub struct Routes {
     app: Arc<App>,
     router: Router,
-    operation_ids: OperationIds,
+    operations: Operations,
     identity: Identity,
 }
 
@@ -47,12 +47,7 @@ impl Routes {
                 Problem::new(StatusCode::METHOD_NOT_ALLOWED, "wrong_method", why)
             })
             .with_state(Arc::clone(app));
-        Self {
-            app: Arc::clone(app),
-            router,
-            identity: Identity::default(),
-            operation_ids: OperationIds::of(&description),
-        }
+        Self { app: Arc::clone(app), router, identity: Identity::default(), operations: Operations::of(&description) }
     }
 
     /// Runs a request's handler, adds the default headers, and counts, times and logs the response. As layers of the
@@ -62,13 +57,13 @@ impl Routes {
         if !logs_all && !access_log::is_audited(&request) {
             return self.respond_unlogged(request, peer).await;
         }
-        let line = Line::new(&request, peer, self.operation_ids.template(request.uri().path()), logs_all);
+        let line = Line::new(&request, peer, self.operations.template(request.uri().path()), logs_all);
         Box::pin(line.around(self.respond_unlogged(request, peer))).await
     }
 
     async fn respond_unlogged(&self, mut request: Request, peer: IpAddr) -> Response {
         let start = Instant::now();
-        let verb = self.operation_ids.find(request.method(), request.uri().path());
+        let operation = self.operations.find(request.method(), request.uri().path());
         request.extensions_mut().insert(Peer(peer));
         let follower = &self.app.token_follower;
         let secret = if follower.is_current() { None } else { secret_of(&request) };
@@ -78,10 +73,10 @@ impl Routes {
         };
         let mut response = match (mismatch, secret) {
             (Some(problem), _) => problem.into_response(),
-            (None, None) => self.handle(request).await,
+            (None, None) => self.handle(operation, request).await,
             (None, Some(secret)) => {
                 let is_read = request.method().is_safe();
-                Box::pin(follower.guard(&secret, is_read, self.handle(request))).await.into_response()
+                Box::pin(follower.guard(&secret, is_read, self.handle(operation, request))).await.into_response()
             }
         };
         if let Some(id) = self.identity.get(&self.app.client) {
@@ -89,18 +84,22 @@ impl Routes {
         }
         response.headers_mut().entry(CACHE_CONTROL).or_insert(const { HeaderValue::from_static("no-store") });
         response.headers_mut().entry(X_CONTENT_TYPE_OPTIONS).or_insert(const { HeaderValue::from_static("nosniff") });
-        self.app.metrics.response(verb.cloned(), response.status().as_u16(), start.elapsed());
+        let verb = operation.and_then(|operation| operation.id.clone());
+        self.app.metrics.response(verb, response.status().as_u16(), start.elapsed());
         response
     }
 
-    async fn handle(&self, request: Request) -> Response {
-        let warning = api::height_warning::of(request.uri());
+    async fn handle(&self, operation: Option<&Operation>, mut request: Request) -> Response {
+        if let Some(operation) = operation {
+            request = match admission::admit(&self.app, operation, request).await {
+                Ok(request) => request,
+                Err(problem) => return problem.into_response(),
+            };
+        }
+        let has_chunks = request.version() >= Version::HTTP_11;
         let handling = AssertUnwindSafe(self.router.clone().call(request)).catch_unwind();
         let Ok(response) = handling.await.unwrap_or_else(|_| Ok(panicked()));
-        match warning {
-            Some(warning) => api::height_warning::attach(response, &warning),
-            None => response,
-        }
+        if has_chunks { response } else { Box::pin(streaming::delimited(response)).await.into_response() }
     }
 }
 
@@ -128,6 +127,9 @@ fn route_meant(path: &str) -> Option<&'static str> {
         "balance" => Some("for a balance, use GET /v1/accounts/{account}"),
         "deposit" => Some("to deposit, use POST /v1/credits"),
         "withdraw" | "withdrawal" => Some("to withdraw, use POST /v1/debits"),
+        step if path.starts_with("/v1/requests/") && step.parse::<u32>().is_ok() => {
+            Some("the id of a step's event is no request id, so use the event's field `transaction`")
+        }
         _ => None,
     })
 }
@@ -182,7 +184,7 @@ mod tests {
         let router = Router::new().route("/bug", get(buggy)).route("/cached", cached);
         let router = router.merge(monitoring::router()).with_state(Arc::clone(&app));
         let routes =
-            Routes { app, router, identity: Identity::default(), operation_ids: OperationIds::of(&OpenApi::default()) };
+            Routes { app, router, identity: Identity::default(), operations: Operations::of(&OpenApi::default()) };
         for (path, status, cache) in [("/bug", 500, "no-store"), ("/cached", 200, "max-age=1")] {
             let response = routes.respond(Request::get(path).body(Body::empty()).unwrap(), [10, 0, 0, 1].into()).await;
             assert_eq!(response.status(), status);

@@ -13,7 +13,7 @@ use axum::routing::any;
 use raftbank_httpd::api;
 use raftbank_httpd::app::App;
 use raftbank_httpd::config::Config;
-use raftbank_httpd::monitoring::OperationIds;
+use raftbank_httpd::operations::Operations;
 use raftbank_httpd::router::Routes;
 use raftbank_httpd::tokens::TokenStore;
 use raftbank_service::config::Settings;
@@ -63,14 +63,30 @@ async fn responses_are_counted_by_operation_and_outcome() {
     ] {
         assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
     }
-    assert!(text.ends_with("# EOF\n"), "{text}");
     assert!(!text.contains("alice"), "{text}");
+}
+
+#[tokio::test]
+async fn the_format_of_the_metrics_follows_accept() {
+    let routes = Routes::new(&app());
+    for (accept, content_type, counter, has_end) in [
+        ("*/*", "text/plain", "raftbank_http_answers_total", false),
+        ("application/openmetrics-text", "application/openmetrics-text", "raftbank_http_answers", true),
+    ] {
+        let request = Request::get("/metrics").header("accept", accept).body(Body::empty()).unwrap();
+        let response = routes.respond(request, [127, 0, 0, 1].into()).await;
+        assert!(response.headers()["content-type"].to_str().unwrap().starts_with(content_type));
+        let text = String::from_utf8(to_bytes(response.into_body(), 1 << 20).await.unwrap().to_vec()).unwrap();
+        assert!(text.contains(&format!("# TYPE {counter} counter\n")), "{text}");
+        assert!(text.contains("# TYPE raftbank_node_up gauge\n"), "{text}");
+        assert_eq!((text.ends_with("# EOF\n"), text.contains("# UNIT")), (has_end, has_end), "{text}");
+    }
 }
 
 #[tokio::test]
 async fn every_path_is_attributed_to_the_route_that_axum_chooses() {
     let (_, description) = api::routes().split_for_parts();
-    let ids = OperationIds::of(&description);
+    let ids = Operations::of(&description);
     let paths = &description.paths.paths;
     let echo = any(async |matched: MatchedPath| matched.as_str().to_owned());
     let mut router: Router = paths.keys().fold(Router::new(), |router, path| router.route(path, echo.clone()));
@@ -85,9 +101,13 @@ async fn every_path_is_attributed_to_the_route_that_axum_chooses() {
                 let matched = to_bytes(response.into_body(), 1 << 10).await.unwrap();
                 let item = paths.get(str::from_utf8(&matched).unwrap());
                 let [get, post] = item.map_or([None, None], |item| [item.get.as_ref(), item.post.as_ref()]);
-                for (method, operation) in [(Method::GET, get), (Method::POST, post), (Method::HEAD, None)] {
+                for (method, operation) in [(Method::GET, get), (Method::POST, post), (Method::HEAD, get)] {
                     let expected = operation.and_then(|operation| operation.operation_id.as_deref());
-                    assert_eq!(ids.find(&method, &path).map(|id| &**id), expected, "{method} {path}");
+                    assert_eq!(
+                        ids.find(&method, &path).and_then(|operation| operation.id.as_deref()),
+                        expected,
+                        "{method} {path}"
+                    );
                     found += usize::from(expected.is_some());
                 }
             }
@@ -99,7 +119,7 @@ async fn every_path_is_attributed_to_the_route_that_axum_chooses() {
 #[test]
 fn every_route_is_found_by_a_path() {
     let description = api::routes().into_openapi();
-    let operations = OperationIds::of(&description);
+    let operations = Operations::of(&description);
     for template in description.paths.paths.keys() {
         assert_eq!(operations.template(&template.replace(['{', '}'], "~")), Some(template.as_str()));
     }

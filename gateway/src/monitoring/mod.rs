@@ -1,7 +1,7 @@
 //! Endpoints for Prometheus and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
 mod cluster;
-mod operations;
+mod format;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,18 +12,16 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use raftbank_client::ledger::{Account, Asset, Hash};
 use raftbank_client::{ApiError, NodeClient, OTHER_CLUSTER};
 use serde::Deserialize;
 
-pub use self::operations::OperationIds;
+use self::format::Format;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
 use crate::proxy;
 
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 /// Timeout of the linearizable read behind `/readyz`.
 const READY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -41,12 +39,9 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
     }
     let cluster = cluster::collect(&app).await;
     app.metrics.sample(app.limits.connections.count(), app.events.listeners(), &app.tokens);
-    let mut text = String::new();
-    let written = encode_registry(&mut text, app.metrics.registry())
-        .and_then(|()| encode_registry(&mut text, &cluster))
-        .and_then(|()| encode_eof(&mut text));
-    written.expect("writing to a String cannot fail");
-    Ok(([(CONTENT_TYPE, OPEN_METRICS)], text).into_response())
+    let format = Format::preferred(&parts.headers);
+    let text = format.encode([app.metrics.registry(), &cluster]).expect("writing to a String cannot fail");
+    Ok(([(CONTENT_TYPE, format.content_type())], text).into_response())
 }
 
 #[derive(Deserialize)]

@@ -1,12 +1,12 @@
-//! The headers that make a write conditional, or only seem to.
+//! The header that names the cluster which a request is meant for.
 
 use raftbank_tests::cluster::Plan;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{Api, transfer, with};
+use super::{Api, transfer};
 
 #[tokio::test]
-async fn only_the_cluster_header_makes_a_write_conditional() {
+async fn the_cluster_header_makes_a_write_conditional() {
     let mut api = Api::start(Plan::new(1)).await;
     let own = api.get("/v1/status").json["cluster"].as_str().unwrap().to_owned();
     let other = "0".repeat(64);
@@ -22,12 +22,6 @@ async fn only_the_cluster_header_makes_a_write_conditional() {
     let paid = pay(&api, ("raftbank-cluster", &own.to_uppercase()));
     assert_eq!((paid.status, &paid.json["warnings"]), (201, &Value::Null));
     assert!(api.get_as("", "/keys.txt").text.contains(&own), "the header tells a stranger nothing new");
-
-    let batch = json!({ "transfers": [with(transfer("a0", "a1", "1"), "id", "row")] });
-    let rows = api.gateway.ask(&api.token, "POST /v1/transfers/batch", &[("if-match", "*")], Some(&batch)).unwrap();
-    for result in [&pay(&api, ("if-match", "\"7\"")).json, &rows.json["results"][0]] {
-        assert!(result["warnings"][0].as_str().unwrap().contains("If-Match has no effect"), "{result}");
-    }
 
     // A gateway that has not reached a node cannot vouch for any cluster.
     api.cluster.stop_node(0).await.unwrap();

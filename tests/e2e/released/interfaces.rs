@@ -45,7 +45,7 @@ fn check_metrics(release: &Path, cluster: &Restored) -> Result<()> {
     // Some metrics exist only after the first request, ping or submission.
     cluster.get("/v1/accounts")?;
     let waited = poll_blocking("the released metrics", || {
-        let response = cluster.get("/metrics")?;
+        let response = cluster.ask("GET /metrics", "admin", "accept: application/openmetrics-text\r\n", "")?;
         let metrics = text(&response["body"])?;
         missing.retain(|line, _| !has_metric(metrics, line));
         Ok(intended.allow(&missing).ok())
