@@ -256,9 +256,9 @@ POST /v1/accounts/cash:bo/metadata admin new-50 {"metadata":{"kyc":"failed"}}
 POST /v1/attestations admin new-51 {"prefix":"cash:"}
 POST /v1/transactions admin new-52 {"steps":[{"op":"open","account":"cash:cy","asset":"EUR"},\
 {"op":"draw","from":["promo:ada","cash:ada"],"to":"cash:cy","amount":"1"},{"op":"draw","from":["cash:cy"],"to":"fees"}]}
-POST /v1/transfers customer new-53 {"from":"cash:ada","to":"shop","amount":"20"}
-POST /v1/transfers customer new-54 {"from":"cash:ada","to":"shop","amount":"20.01"}
-POST /v1/holds/stay/void customer new-55 {}
+POST /v1/transfers customer ada:53 {"from":"cash:ada","to":"shop","amount":"20"}
+POST /v1/transfers customer ada:54 {"from":"cash:ada","to":"shop","amount":"20.01"}
+POST /v1/holds/stay/void customer ada:55 {}
 POST /v1/transfers admin new-56 {"from":"alice","to":"shop","amount":1}
 deposit alice 2 --id new-57
 withdraw alice 1 --id new-58
@@ -332,8 +332,8 @@ def events(cluster: Cluster) -> Iterator[dict[str, Any]]:
         name, _, value = line.decode().rstrip().partition(": ")
         if name == "id":
             cursor = value
-        elif name == "data":
-            event = json.loads(value)
+        # The greeting has no id.
+        elif name == "data" and "id" in (event := json.loads(value)):
             yield {"cursor": cursor, "event": event}
             if event["id"] == "after-crash-2":
                 break
@@ -352,9 +352,9 @@ def metrics(cluster: Cluster) -> list[str]:
 
 
 def fetch(cluster: Cluster, path: str) -> str:
-    """The body of a GET request."""
+    """The body of a GET request, as Prometheus asks for it."""
     connection = cluster.connect()
-    connection.request("GET", path, headers=authorization(cluster))
+    connection.request("GET", path, headers={**authorization(cluster), "Accept": "application/openmetrics-text"})
     text = connection.getresponse().read().decode()
     connection.close()
     return text

@@ -3,20 +3,21 @@
 //! An event's id is its position in the chain, so a client can resume at any gateway and receives each event exactly
 //! once. No per-client state is kept: missed events are read from the blocks again.
 //!
-//! Version 1 of the stream, the default, carries data only in ledger events, because released clients treat all data as
-//! one. Version 2 adds the named events `ready` and `unavailable`, and block hashes in the ids. In either, a
-//! stream that does not follow the chain ends with the named event `caught_up`.
+//! Ledger events have no name. A stream starts with the named event `ready`. It ends with `unavailable` if it fails, and
+//! with `caught_up` if it does not follow the chain.
 
 use std::convert::Infallible;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, State};
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderName, StatusCode};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use futures_util::stream::{Stream, unfold};
+use futures_util::stream::{Stream, StreamExt, once, unfold};
 use raftbank_client::ledger::{Account, Hash};
 use raftbank_client::{ApiError, account};
 use serde::Deserialize;
@@ -36,6 +37,7 @@ use crate::events::{EventBody, Events, Feed};
 use crate::position::Position;
 use crate::problem::Problem;
 use crate::rights::Rights;
+use crate::streaming::HasEndMarker;
 use crate::tokens::Tokens;
 
 /// Longest silence on a stream, so that a client can detect a dead connection.
@@ -44,8 +46,6 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The reconnection delay that clients are told to use.
 const RETRY_MS: u32 = 1_000;
-/// A header and not a query parameter, because older gateways refuse parameters that they do not know.
-const VERSION: &str = "event-stream-version";
 
 /// The event stream's route.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -68,45 +68,49 @@ struct Subscription {
 /// Stream ledger events.
 ///
 /// Server-sent events. Each event's data is a JSON object, and its id is a cursor: send the last one as `Last-Event-ID`
-/// to resume without gaps or duplicates. A cursor that is not in this ledger fails with 400 `unknown_cursor`. The
-/// stream ends when the gateway loses the quorum; reconnect, to another gateway if there is one.
+/// to resume without gaps or duplicates. A cursor that is not in this ledger fails with 400 `unknown_cursor`. Ledger
+/// events have no event name. The stream starts with an event named `ready`. It ends with one named `unavailable` when
+/// the gateway loses the quorum; reconnect, to another gateway if there is one.
 #[utoipa::path(get, path = "/v1/events", tag = "chain", params(Subscription,
         ("last-event-id" = Option<String>, Header, description = "Id of the last event received. Overrides `from`."),
-        ("event-stream-version" = Option<u8>, Header, minimum = 1, maximum = 2,
-            description = "With 2, ids include the block hash, the stream starts with a `ready` event, and an \
-                 `unavailable` event explains why it ends. Default: 1.")),
+        ("event-stream-version" = Option<u8>, Header, minimum = 2, maximum = 2,
+            description = "Need not be sent, because 2 is the only version.")),
     responses((status = 200, description = "One event per request, per step of a committed transaction, and per expired hold.",
         content_type = "text/event-stream", body = EventBody), Problems))]
 async fn events(
     State(app): State<Arc<App>>,
     caller: Result<Caller, Problem>,
-    query: Result<Checked<Query<Subscription>>, Problem>,
+    Checked(Query(query)): Checked<Query<Subscription>>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let version = Version::of(&headers);
-    let caller = match caller {
-        Err(problem) if version == Ok(Version::Two) && is_temporary(&problem) => {
-            return Ok(Version::Two.retry(&problem));
+    if headers.get("event-stream-version").is_some_and(|version| version != "2") {
+        let why = "event streams have only version 2; remove the header Event-Stream-Version, and skip named events";
+        return Err(Problem::usage("bad_request", why));
+    }
+    let is_poll = query.follow == Some(false);
+    match subscribe(&app, caller, query, &headers).await {
+        // An `EventSource` reconnects after a stream that ends at once, and gives up for good after any other status.
+        Err(problem) if !is_poll && matches!(problem.status, 429 | 503 | 504) => {
+            Ok(stream(format!("retry: {RETRY_MS}\n{}", unavailable(&problem)).into()))
         }
-        caller => caller?,
-    };
-    let version = version?;
-    let Checked(Query(Subscription { from, account: name, follow })) = query?;
+        body => body.map(stream),
+    }
+}
+
+async fn subscribe(
+    app: &App,
+    caller: Result<Caller, Problem>,
+    Subscription { from, account: name, follow }: Subscription,
+    headers: &HeaderMap,
+) -> Result<Body, Problem> {
+    let caller = caller?;
     let account = name.as_deref().map(account).transpose()?;
     if let Some(account) = &account {
         caller.see(account)?;
     }
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
-    let is_from_now = last.is_none() && from.is_none();
     let outage = app.events.outages();
-    let start = match Start::find(&caller.client(), last, from).await {
-        // Version 1 has always answered 503 when it could not tell where "now" is.
-        Err(problem) if is_temporary(&problem) && (version == Version::Two || !is_from_now) => {
-            return Ok(version.retry(&problem));
-        }
-        start => start?,
-    };
-    let preamble = Bytes::from(version.preamble(&start, is_from_now));
+    let start = Start::find(&caller.client(), last, from).await?;
     let reader = EventReader {
         head: app.events.listen(),
         feed: Arc::clone(&app.events),
@@ -115,71 +119,26 @@ async fn events(
         until: (follow == Some(false)).then_some(start.head),
         failing_since: None,
         account,
-        version,
     };
     let subscriber =
         Subscriber { reader, caller, outage, tokens: app.tokens.subscribe(), stopping: app.stopping.subscribe() };
-    let preamble = futures_util::stream::once(async { Ok::<_, Infallible>(preamble) });
-    let events = subscriber.into_stream();
-    Ok(stream(Body::from_stream(futures_util::StreamExt::chain(preamble, events))))
-}
-
-fn is_temporary(problem: &Problem) -> bool {
-    matches!(problem.status, 429 | 503 | 504)
+    Ok(Body::from_stream(once(ready(Ok(greeting(&start)))).chain(subscriber.into_stream())))
 }
 
 fn stream(body: Body) -> Response {
-    // Without the last one, nginx holds events back until its buffer is full.
-    let headers = [
-        (CONTENT_TYPE, "text/event-stream"),
-        (CACHE_CONTROL, "no-store"),
-        (HeaderName::from_static("x-accel-buffering"), "no"),
-    ];
-    (headers, body).into_response()
+    ([(CONTENT_TYPE, "text/event-stream")], Extension(HasEndMarker), body).into_response()
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Version {
-    One,
-    Two,
+/// Gives the client a cursor, in case the connection breaks before the first event. Some libraries take an id only from
+/// an event with data.
+fn greeting(start: &Start) -> Bytes {
+    let id = start.after.map(|after| format!("id: {after}\n")).unwrap_or_default();
+    format!("retry: {RETRY_MS}\n{id}event: ready\ndata: {}\n\n", json!({ "height": start.head })).into()
 }
 
-impl Version {
-    fn of(headers: &HeaderMap) -> Result<Self, Problem> {
-        match headers.get(VERSION).map(|value| value.as_bytes()) {
-            None | Some(b"1") => Ok(Self::One),
-            Some(b"2") => Ok(Self::Two),
-            Some(_) => Err(Problem::usage("bad_request", "Event-Stream-Version must be 1 or 2")),
-        }
-    }
-
-    /// Gives the client a cursor, in case the connection breaks before the first event. Some libraries take an id only
-    /// from an event with data.
-    fn preamble(self, start: &Start, is_from_now: bool) -> String {
-        let id = match (self, start.after) {
-            (Self::Two, Some(after)) => format!("id: {after}\n"),
-            (Self::One, Some(after)) if is_from_now => format!("id: {}\n", after.position),
-            _ => String::new(),
-        };
-        match self {
-            Self::One => format!("retry: {RETRY_MS}\n{id}\n"),
-            Self::Two => format!("retry: {RETRY_MS}\n{id}event: ready\ndata: {}\n\n", json!({ "height": start.head })),
-        }
-    }
-
-    /// Formats the reason why the stream ends.
-    fn closing_event(self, problem: &Problem) -> String {
-        let problem = serde_json::to_string(problem).unwrap_or_default();
-        match self {
-            Self::One => format!(": {problem}\n\n"),
-            Self::Two => format!("event: unavailable\ndata: {problem}\n\n"),
-        }
-    }
-
-    /// A stream that ends at once. An `EventSource` reconnects after that, and gives up for good after any other status.
-    fn retry(self, problem: &Problem) -> Response {
-        stream(format!("retry: {RETRY_MS}\n{}", self.closing_event(problem)).into())
-    }
+/// The event that says why a stream ends.
+fn unavailable(problem: &Problem) -> String {
+    format!("event: unavailable\ndata: {}\n\n", serde_json::to_string(problem).unwrap_or_default())
 }
 
 /// One client's stream, and the signals that end it early.
@@ -201,7 +160,7 @@ impl Subscriber {
             }
             match subscriber.next_chunk().await? {
                 Ok(chunk) => Some((Ok(chunk), Some(subscriber))),
-                Err(problem) => Some((Ok(subscriber.reader.version.closing_event(&problem).into()), None)),
+                Err(problem) => Some((Ok(unavailable(&problem).into()), None)),
             }
         })
     }
@@ -231,7 +190,6 @@ struct EventReader {
     feed: Arc<Feed>,
     /// The only account whose events are wanted.
     account: Option<Account>,
-    version: Version,
     /// The next event to send.
     next: Position,
     /// Height and hash of the block that it is in, or has just left.
@@ -248,11 +206,7 @@ impl EventReader {
     /// for this subscriber.
     fn caught_up(&self) -> Option<String> {
         let height = self.until.filter(|until| *until < self.next.height)?;
-        let hash = match self.version {
-            Version::One => None,
-            Version::Two => self.last_block.map(|(_, hash)| hash),
-        };
-        let cursor = Cursor { hash, ..Cursor::end_of(height) };
+        let cursor = Cursor { hash: self.last_block.map(|(_, hash)| hash), ..Cursor::end_of(height) };
         Some(format!("id: {cursor}\nevent: caught_up\ndata: {}\n\n", json!({ "height": height })))
     }
 
@@ -294,8 +248,7 @@ impl EventReader {
     /// Formats the next events of a block and moves past them. `None` if the token may see none of them, or if the
     /// block must be read again.
     fn take_chunk(&mut self, events: &Events, rights: &Rights) -> Option<Bytes> {
-        let with_hash = self.version == Version::Two;
-        let Some((text, after)) = events.part(rights, self.account.as_ref(), self.next.index, with_hash) else {
+        let Some((text, after)) = events.part(rights, self.account.as_ref(), self.next.index) else {
             tracing::error!("a cached event is corrupt and is read again; test this machine's memory");
             self.feed.clear_cache();
             return None;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use raftbank_client::api::When;
 use raftbank_client::bodies::pairs;
-use raftbank_client::ledger::{Account, Block, Day, Hash, Outcome, Pending, Prefix, RequestId};
+use raftbank_client::ledger::{Account, Block, Day, Entry, Hash, Outcome, Pending, Prefix, RequestId};
 use raftbank_client::{ApiError, Calendar, NodeClient};
 use serde_json::json;
 
-use super::body::{self, Described, EventBody, Private};
+use super::body::{self, Described, EventBody};
 use super::cursor::Cursor;
 use super::holds::{self, Holds};
 use crate::position::Position;
@@ -45,7 +45,8 @@ struct Event {
     /// The same for the metadata of the hold that it changes.
     hold_metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
-    private: Option<Box<Private>>,
+    /// As in [`Described`].
+    refused: Option<Box<Entry>>,
     /// The prefix of an attestation. Tokens that cover it receive the event.
     prefix: Option<Box<Prefix>>,
     /// For a step: how many steps of its transaction follow it.
@@ -79,11 +80,11 @@ impl Event {
 
     /// The shared JSON, or a redacted copy of it.
     fn data_for(&self, rights: &Rights) -> Cow<'_, str> {
-        if !rights.is_confined() && (rights.sees_all() || self.private.is_none()) {
+        if rights.sees_all() {
             return Cow::Borrowed(&self.data);
         }
         let mut body: EventBody = serde_json::from_str(&self.data).expect("it was serialized from one");
-        body.redact(self.private.as_deref(), rights);
+        body.redact(self.refused.as_deref(), rights);
         Cow::Owned(serde_json::to_string(&body).unwrap_or_default())
     }
 }
@@ -144,15 +145,8 @@ impl Events {
     }
 
     /// Formats the next events that a token may see, from index `first` on, and returns the position after them.
-    /// `only` restricts them to one account. With `with_hash`, their ids carry the block's hash.
-    /// Returns `None` if one of them fails its checksum.
-    pub fn part(
-        &self,
-        rights: &Rights,
-        only: Option<&Account>,
-        first: u32,
-        with_hash: bool,
-    ) -> Option<(String, Position)> {
+    /// `only` restricts them to one account. Returns `None` if one of them fails its checksum.
+    pub fn part(&self, rights: &Rights, only: Option<&Account>, first: u32) -> Option<(String, Position)> {
         let mut part = String::new();
         for (index, event) in (0..).zip(&self.all).skip(first as usize) {
             if part.len() >= PART_BYTES {
@@ -164,8 +158,7 @@ impl Events {
             if event.compute_checksum() != event.checksum {
                 return None;
             }
-            let cursor =
-                Cursor { position: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
+            let cursor = Cursor { position: Position { height: self.height, index }, hash: Some(self.hash) };
             let mut data = event.data_for(rights);
             if let Some(metadata) = &event.hold_metadata {
                 // A caller's text cannot match, because its quotes are escaped.
@@ -176,7 +169,7 @@ impl Events {
                 let later = &self.all[index as usize + 1..][..count];
                 let _ = write!(part, ",\"last\":{}", !later.iter().any(|step| step.is_for(rights, only)));
             }
-            let hides_metadata = event.opens && rights.is_confined();
+            let hides_metadata = event.opens && !rights.sees_all();
             if !hides_metadata && let Some(metadata) = &event.metadata {
                 let _ = write!(part, ",\"metadata\":{metadata}");
             }
@@ -193,8 +186,8 @@ impl Events {
         let each = |event: &Event| {
             let shared = event.shared_json().map(|json| json.len() / Arc::strong_count(json)).sum::<usize>();
             // It may hold a copy of the request.
-            let private = event.private.as_ref().map_or(0, |_| size_of::<Private>() + event.data.len());
-            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts) + private
+            let refused = event.refused.as_ref().map_or(0, |_| size_of::<Entry>() + event.data.len());
+            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts) + refused
         };
         size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
     }
@@ -213,7 +206,7 @@ impl Events {
                 data: "x".repeat(bytes),
                 metadata: None,
                 accounts: Vec::new(),
-                private: None,
+                refused: None,
                 prefix: None,
                 steps_after: None,
                 opens: false,
@@ -231,16 +224,15 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calend
     let local_day = Some(calendar.day_of(header.time_ms)).filter(|day| *day != Day::of(header.time_ms));
     let mut all = Vec::with_capacity(expired.len() + block.entries.len());
     let mut push = |described, metadata: Option<Arc<str>>, prefix, day: Option<Day>| {
-        let Described { mut body, accounts, private, hold_metadata } = described;
+        let Described { mut body, accounts, refused, hold_metadata } = described;
         if let Some(day) = day {
             body.entry.operation.date.get_or_insert_with(|| day.to_string());
         }
         let data = serde_json::to_string(&body).unwrap_or_default();
-        let private = (private != Private::default()).then(|| Box::new(private));
         let steps_after = body.step.zip(body.step_count).map(|(step, count)| count - step - 1);
         let opens = body.entry.operation.verb == "open";
         let mut event =
-            Event { data, metadata, hold_metadata, accounts, private, prefix, steps_after, opens, checksum: 0 };
+            Event { data, metadata, hold_metadata, accounts, refused, prefix, steps_after, opens, checksum: 0 };
         event.checksum = event.compute_checksum();
         all.push(event);
     };
@@ -272,8 +264,8 @@ mod tests {
     fn event_with_a_flipped_bit_is_not_sent() {
         let rights = Rights { roles: vec![Role::Audit], accounts: Vec::new(), payees: Vec::new(), up_to: Vec::new() };
         let mut events = Events::of_bytes(7, 3);
-        assert!(events.part(&rights, None, 0, false).is_some_and(|(part, _)| part.contains("xxx")));
+        assert!(events.part(&rights, None, 0).is_some_and(|(part, _)| part.contains("xxx")));
         events.all[0].data = "xyx".to_owned();
-        assert!(events.part(&rights, None, 0, false).is_none());
+        assert!(events.part(&rights, None, 0).is_none());
     }
 }

@@ -8,7 +8,7 @@
 //! place or end a hold describe it. Those of partial captures and adjustments say what the entry records. The one
 //! exception is the date of an event that moves no money, which follows the ledger's current time zone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
@@ -49,7 +49,8 @@ pub struct EventBody {
     /// Zero-based index of the step in that transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<usize>,
-    /// The number of steps of the transaction, or of legs of the linked transfer. A `spend` token does not get it.
+    /// The number of steps of the transaction, or of legs of the linked transfer. A token that is restricted to
+    /// accounts does not get it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step_count: Option<usize>,
     /// Only on a step: whether it is the last one of its transaction in this stream, which may skip some.
@@ -65,44 +66,24 @@ pub(super) struct Described {
     pub body: EventBody,
     /// The accounts that it concerns.
     pub accounts: Vec<Account>,
-    pub private: Private,
+    /// A refused transaction that names the sources of a draw, which not every token may read.
+    pub refused: Option<Box<Entry>>,
     /// The JSON of `hold_metadata`. `accounts` are then those of the hold, so whoever gets the event may read the hold.
     pub hold_metadata: Option<Arc<str>>,
 }
 
-/// The parts of an event that not every restricted token may read.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Private {
-    /// The indexes of the movements that inherit their memo from a hold.
-    inheriting: Vec<usize>,
-    /// The indexes of the movements of a draw, or of its refund.
-    drawn: Vec<usize>,
-    /// A refused transaction that names the sources of a draw.
-    refused: Option<Entry>,
-}
-
 impl EventBody {
-    /// Removes what a token may not see.
-    pub(super) fn redact(&mut self, private: Option<&Private>, rights: &Rights) {
-        if let Some(Private { inheriting, drawn, refused }) = private {
-            if let Some(mut entry) = refused.clone() {
-                rights.redact_control(&mut entry.request);
-                let date = self.entry.operation.date.take();
-                self.entry = EntryBody::from(&entry);
-                self.entry.operation.date = date;
-            }
-            for index in inheriting {
-                rights.redact_hold_memo(&mut self.movements[*index]);
-            }
-            let movements = std::mem::take(&mut self.movements).into_iter().enumerate();
-            let shown = movements.filter(|(index, movement)| !drawn.contains(index) || rights.sees_movement(movement));
-            self.movements = shown.map(|(_, movement)| movement).collect();
+    /// Removes what a token that is restricted to accounts may not see.
+    pub(super) fn redact(&mut self, refused: Option<&Entry>, rights: &Rights) {
+        if let Some(mut entry) = refused.cloned() {
+            rights.redact_control(&mut entry.request);
+            let date = self.entry.operation.date.take();
+            self.entry = EntryBody::from(&entry);
+            self.entry.operation.date = date;
         }
         rights.redact_entry(&mut self.entry, false, &[]);
         rights.redact_legs(&mut self.movements);
-        if rights.is_confined() {
-            self.step_count = None;
-        }
+        self.step_count = None;
     }
 }
 
@@ -112,7 +93,7 @@ pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending, holds: 
     Described {
         body,
         accounts: vec![hold.from.clone(), hold.to.clone()],
-        private: Private::default(),
+        refused: None,
         hold_metadata: holds.metadata.get(id).cloned(),
     }
 }
@@ -120,7 +101,7 @@ pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending, holds: 
 /// The events of an entry. Those of steps lack the transaction's metadata and `last`.
 pub(super) fn of_entry(header: &Header, entry: &Entry, holds: &Holds) -> Vec<Described> {
     let lines = lines_of(entry, holds);
-    let builder = EventBuilder::new(header, entry, holds, &lines);
+    let builder = EventBuilder::new(header, entry, holds);
     match entry.request.transaction() {
         Some(transaction) if entry.outcome == Outcome::Committed => builder.step_events(transaction, &lines),
         _ => vec![builder.request_event(&lines)],
@@ -148,25 +129,13 @@ struct EventBuilder<'a> {
     entry: &'a Entry,
     holds: &'a Holds,
     step_count: Option<usize>,
-    /// The lines for which the entry itself records no memo, by their step and their refunded step.
-    without_memo: BTreeSet<(usize, Option<usize>)>,
 }
 
 impl<'a> EventBuilder<'a> {
-    fn new(header: &'a Header, entry: &'a Entry, holds: &'a Holds, lines: &[EntryLine<'_>]) -> Self {
-        let mut without_memo = BTreeSet::new();
-        // A single line is sent only to tokens that may read its hold, so its memo needs no protection.
-        if lines.len() > 1 {
-            let note = |line: EntryLine<'_>| {
-                if line.memo.is_empty() {
-                    without_memo.insert((line.step, line.refunded_step));
-                }
-            };
-            entry.for_each_line(|_| None, note);
-        }
+    fn new(header: &'a Header, entry: &'a Entry, holds: &'a Holds) -> Self {
         let operation = &entry.request.operation;
         let step_count = operation.has_steps().then(|| operation.steps().count());
-        Self { header, entry, holds, step_count, without_memo }
+        Self { header, entry, holds, step_count }
     }
 
     /// The only event of a request that is not a committed transaction.
@@ -175,7 +144,7 @@ impl<'a> EventBuilder<'a> {
         let mut event = self.event(EntryBody::from(self.entry), lines);
         event.accounts.extend(request.operation.managed_accounts().cloned());
         if involves_draw(request) {
-            event.private.refused = Some(self.entry.clone());
+            event.refused = Some(Box::new(self.entry.clone()));
         }
         event
     }
@@ -219,7 +188,7 @@ impl<'a> EventBuilder<'a> {
         Described {
             body: EventBody { movements, hold, step_count: self.step_count, ..plain(self.header, body) },
             accounts: lines.iter().flat_map(EntryLine::accounts).cloned().collect(),
-            private: self.private_movements(lines),
+            refused: None,
             hold_metadata: lines.first().and_then(|line| self.metadata_of_changed_hold(line)),
         }
     }
@@ -241,20 +210,6 @@ impl<'a> EventBuilder<'a> {
             return None;
         }
         self.holds.metadata.get(line.hold?).cloned()
-    }
-
-    /// Finds the movements among these lines that a restricted token may have to be denied, in whole or in part.
-    fn private_movements(&self, lines: &[EntryLine<'_>]) -> Private {
-        let mut private = Private::default();
-        for (index, line) in lines.iter().filter(|line| line.moved).enumerate() {
-            if !line.memo.is_empty() && self.without_memo.contains(&(line.step, line.refunded_step)) {
-                private.inheriting.push(index);
-            }
-            if self.entry.request.transaction().is_some_and(|transaction| is_drawn(transaction, line)) {
-                private.drawn.push(index);
-            }
-        }
-        private
     }
 }
 

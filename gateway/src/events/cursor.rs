@@ -1,7 +1,7 @@
 //! Event ids, and where a stream starts.
 //!
 //! A height alone is ambiguous once a ledger has been restored from a backup: other blocks take the heights that were lost. So
-//! a cursor may carry its block's hash, and every cursor is checked against the quorum before a stream starts.
+//! a cursor carries its block's hash, and every cursor is checked against the quorum before a stream starts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,7 +15,7 @@ use crate::problem::Problem;
 /// The index that stands for the end of a block.
 const END: u32 = u32::MAX;
 
-/// `HEIGHT-INDEX`, or `HEIGHT-INDEX-HASH`.
+/// `HEIGHT-INDEX-HASH`. Clients have also stored cursors of earlier releases, which lack the hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
     pub position: Position,

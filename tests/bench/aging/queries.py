@@ -91,13 +91,15 @@ def events(cluster: Cluster, probe: Probe) -> Timing:
     # A tiny ledger has fewer, and the stream would wait for more.
     wanted = min(ROWS, later_blocks + probe.transfers - 1)
     with cluster.get(f"/v1/events?from={probe.height}") as stream:
-        cursor = next((line[3:].strip().decode() for line in stream if line.startswith(b"id:")), "")
+        cursors = (line[3:].strip().decode() for line in stream if line.startswith(b"id:"))
+        next(cursors)  # the greeting's
+        cursor = next(cursors)
     # The gateway is still reading ahead for the stream that was just closed.
     time.sleep(0.3)
     begun, rows = time.monotonic(), 0
     with cluster.get("/v1/events", {"Last-Event-ID": cursor}) as stream:
         for line in stream:
-            rows += line.startswith(b"data:")
+            rows += line.startswith(b'data: {"id"')
             if rows >= wanted:
                 return time.monotonic() - begun, rows
     raise RuntimeError(f"the event stream ended after {rows} events")

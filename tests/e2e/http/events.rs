@@ -12,8 +12,6 @@ use serde_json::{Value, json};
 
 use super::{Api, hold, op, steps, transfer, with};
 
-const V2: &str = "event-stream-version: 2\r\n";
-
 struct Stream(BufReader<TcpStream>);
 
 impl Stream {
@@ -45,6 +43,14 @@ impl Stream {
         self
     }
 
+    /// Skips the head and the event `ready`.
+    #[track_caller]
+    fn greeted(self) -> Self {
+        let mut stream = self.accepted();
+        assert_eq!(stream.event().unwrap().0, "ready");
+        stream
+    }
+
     /// The next event that has data: its name, id and data.
     fn event(&mut self) -> Option<(String, String, Value)> {
         let deadline = Instant::now() + PATIENCE;
@@ -60,7 +66,7 @@ impl Stream {
 }
 
 fn resume(api: &Api, cursor: &str) -> Stream {
-    Stream::open(api, "", &format!("{V2}last-event-id: {cursor}\r\n")).accepted()
+    Stream::open(api, "", &format!("last-event-id: {cursor}\r\n")).accepted()
 }
 
 fn refusal(api: &Api, query: &str, cursor: Option<&str>) -> (u16, String) {
@@ -74,22 +80,25 @@ fn pay(api: &Api, id: &str) {
 }
 
 #[tokio::test]
-async fn the_greeting_and_hashes_are_opt_in() {
+async fn every_stream_has_a_greeting_and_hashes_and_resumes_from_a_cursor_without_one() {
     let api = Api::start(Plan::new(1)).await;
     pay(&api, "before");
-    let mut plain = Stream::open(&api, "", "").accepted();
-    let (name, cursor, data) = Stream::open(&api, "", V2).accepted().event().unwrap();
+    let mut versioned = Stream::open(&api, "", "event-stream-version: 2\r\n").greeted();
+    let (name, cursor, data) = Stream::open(&api, "", "").accepted().event().unwrap();
     assert_eq!((name.as_str(), data["height"].as_u64()), ("ready", Some(api.height())));
     pay(&api, "after");
     let height = api.height();
-    let (name, id, data) = plain.event().unwrap();
-    assert_eq!((name.as_str(), id, &data["id"]), ("", format!("{height}-0"), &"after".into()));
+    let hash = api.get(&format!("/v1/blocks/{height}")).json["hash"].as_str().unwrap().to_owned();
+    let (name, id, data) = versioned.event().unwrap();
+    assert_eq!((name.as_str(), id, &data["id"]), ("", format!("{height}-0-{hash}"), &"after".into()));
 
     let mut resumed = resume(&api, &cursor);
     assert_eq!(resumed.event().unwrap().1, cursor);
-    let hash = api.get(&format!("/v1/blocks/{height}")).json["hash"].as_str().unwrap().to_owned();
     assert_eq!(resumed.event().unwrap(), (String::new(), format!("{height}-0-{hash}"), data));
     assert_eq!(resume(&api, &format!("{height}-0")).event().unwrap().1, format!("{height}-0-{hash}"));
+
+    let first = api.gateway.ask(&api.token, "GET /v1/events?follow=false", &[("event-stream-version", "1")], None);
+    assert_eq!(first.unwrap().code(), "bad_request");
 }
 
 #[tokio::test]
@@ -97,7 +106,7 @@ async fn the_greeting_and_hashes_are_opt_in() {
 async fn replayed_blocks_yield_the_same_events_as_the_live_stream() {
     let mut api = Api::start(Plan::new(1)).await;
     let first = api.height() + 1;
-    let mut live = Stream::open(&api, "", "").accepted();
+    let mut live = Stream::open(&api, "", "").greeted();
     let mut received = Vec::new();
     for round in 0..2 {
         let hold = json!({ "from": "a0", "to": "a1", "amount": "7", "expires_in_s": 1 });
@@ -120,7 +129,7 @@ async fn replayed_blocks_yield_the_same_events_as_the_live_stream() {
     api.cluster.start_node(0).unwrap();
     api.cluster.leader().await.unwrap();
     pay(&api, "later");
-    let mut old = Stream::open(&api, &format!("?from={first}"), "").accepted();
+    let mut old = Stream::open(&api, &format!("?from={first}"), "").greeted();
     assert_eq!(received.iter().map(|_| old.event().unwrap()).collect::<Vec<_>>(), received);
 }
 
@@ -135,7 +144,7 @@ async fn a_cursor_from_before_a_restore_is_refused() {
     assert!(Command::new("cp").arg("-a").args([&data, &backup]).status().unwrap().success());
     api.cluster.start_node(0).unwrap();
     api.cluster.leader().await.unwrap();
-    let mut live = Stream::open(&api, "", V2).accepted();
+    let mut live = Stream::open(&api, "", "").accepted();
     let (_, at_backup, _) = live.event().unwrap();
     let [.., lost] = ["lost-1", "lost-2", "lost-3"].map(|id| {
         pay(&api, id);
@@ -168,13 +177,13 @@ async fn a_cursor_from_before_a_restore_is_refused() {
 #[tokio::test]
 async fn streams_end_without_a_quorum_and_resume_with_one() {
     let mut api = Api::start(Plan::new(3)).await;
-    let mut plain = Stream::open(&api, "", "").accepted();
-    let mut named = Stream::open(&api, "", V2).accepted();
+    let mut named = Stream::open(&api, "", "").accepted();
     let (_, cursor, _) = named.event().unwrap();
     partition(&api.cluster, &[&[0], &[1], &[2]]).await.unwrap();
     // Any status but 200 would stop an `EventSource` for good.
-    assert_eq!(Stream::open(&api, "?from=0", "").accepted().event(), None);
-    assert_eq!(plain.event(), None);
+    let mut late = Stream::open(&api, "?from=0", "").accepted();
+    assert_eq!((late.event().unwrap().0.as_str(), late.event()), ("unavailable", None));
+    assert_eq!(refusal(&api, "?from=0&follow=false", None).0, 503, "a poll has no such reason to report success");
     let (name, _, problem) = named.event().unwrap();
     assert_eq!((name.as_str(), &problem["code"], named.event()), ("unavailable", &"no_quorum".into(), None));
 
@@ -217,7 +226,7 @@ async fn a_transaction_yields_the_events_of_its_single_verbs_under_unique_ids() 
     api.commit("/v1/accounts/a2/freeze", "freeze", &json!({ "metadata": { "case": "9" } }));
 
     let read = |api: &Api, query: &str, count: usize| {
-        let mut stream = Stream::open(api, &format!("?from={first}{query}"), "").accepted();
+        let mut stream = Stream::open(api, &format!("?from={first}{query}"), "").greeted();
         (0..count).map(|_| stream.event().unwrap()).collect::<Vec<_>>()
     };
     let events = read(&api, "", 14);
@@ -234,6 +243,9 @@ async fn a_transaction_yields_the_events_of_its_single_verbs_under_unique_ids() 
         );
     }
     assert_eq!([&events[13].2["verb"], &events[13].2["metadata"]["case"]], ["freeze", "9"]);
+
+    let mistaken = api.post("/v1/requests/all/4/reverse", "mistaken", &json!({}));
+    assert!(mistaken.text.contains("field `transaction`"), "{}", mistaken.text);
 
     let mut resumed = resume(&api, &events[8].1);
     assert_eq!([resumed.event().unwrap().0, resumed.event().unwrap().2["id"].to_string()], ["ready", "\"all/3\""]);

@@ -58,7 +58,15 @@ fn replay(fixture: &Path) -> Result<()> {
 fn changed_events(cluster: &Restored, fixture: &Path) -> Result<Found> {
     let released = json_lines(&fixture.join("events.jsonl"))?;
     let mut found = Found::new();
-    for (old, new) in released.iter().zip(read_events(cluster, released.len())?) {
+    let mut events = read_events(cluster, "", released.len() / 2)?;
+    // The second half is read from a cursor that the release handed out.
+    let stored = text(&released[events.len() - 1]["cursor"])?;
+    events.extend(read_events(cluster, &format!("last-event-id: {stored}\r\n"), released.len() - events.len())?);
+    for (old, mut new) in released.iter().zip(events) {
+        // A release's cursor may lack the hash.
+        if text(&new["cursor"])?.rsplit_once('-').is_some_and(|(position, _)| old["cursor"] == position) {
+            new["cursor"] = old["cursor"].clone();
+        }
         for (path, what) in differences(old, &new, Match::Values) {
             found.entry(path).or_insert_with(|| format!("{what} at {}", old["cursor"]));
         }
@@ -82,10 +90,6 @@ fn changed_answers(cluster: &Restored, fixture: &Path) -> Result<Found> {
             if released[outcome] != today[outcome] {
                 changes.insert(format!("/{outcome}"), format!("was {}", released[outcome]));
             }
-        }
-        let warns_of_date = |answer: &Value| answer.to_string().contains("refund's value date");
-        if warns_of_date(&today) != warns_of_date(&released) {
-            changes.insert("the warning about the value date".to_owned(), "differs".to_owned());
         }
         if !changes.is_empty() {
             found.insert(name_of(&case)?, format!("{}; the answer is {today}", describe(&changes)));
@@ -141,18 +145,21 @@ fn call_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
     Ok(response)
 }
 
-/// The first events of the chain with their cursors, which clients store across upgrades.
-fn read_events(cluster: &Restored, count: usize) -> Result<Vec<Value>> {
-    let (_, stream) = cluster.send("GET /v1/events?from=0", "admin", "", "")?;
+/// The first ledger events of a stream with their cursors, which clients store across upgrades.
+fn read_events(cluster: &Restored, headers: &str, count: usize) -> Result<Vec<Value>> {
+    let (_, stream) = cluster.send("GET /v1/events?from=0", "admin", headers, "")?;
     let mut lines = stream.lines();
     let mut events = Vec::new();
     let mut cursor = String::new();
+    let mut is_named = false;
     // Heartbeats keep a stalled stream from timing out.
     let deadline = Instant::now() + PATIENCE;
     while events.len() < count {
         ensure!(Instant::now() < deadline, "the event stream stalled after {cursor:?}");
         match lines.next().context("the event stream ended")??.split_once(": ") {
             Some(("id", id)) => id.clone_into(&mut cursor),
+            Some(("event", _)) => is_named = true,
+            Some(("data", _)) if is_named => is_named = false,
             Some(("data", data)) => events.push(json!({"cursor": cursor, "event": data.parse::<Value>()?})),
             _ => {}
         }

@@ -79,7 +79,7 @@ impl Reader<'_> {
 
     /// Events are redacted for such a token, but it must still get every movement of its account.
     fn events_of_a_customer(&self, account: &str) -> Result<()> {
-        let token = self.api.add_token(&format!("{account} --role spend --account {account}"));
+        let token = self.api.add_token(&format!("{account} --role spend --account {account} --ids {account}:"));
         let mut expected = self.all_movements();
         expected.retain(|moved| moved[0] == account || moved[1] == account);
         let mut found = Vec::new();
@@ -245,9 +245,12 @@ impl Reader<'_> {
             let mut stream = self.api.gateway.connect()?;
             let headers = format!("authorization: Bearer {token}\r\n{cursor}");
             write!(stream, "GET /v1/events?follow=false&from=0 HTTP/1.0\r\n{headers}\r\n")?;
+            let mut is_named = false;
             for line in BufReader::new(stream).lines() {
                 match line?.split_once(": ") {
                     Some(("event", "caught_up")) => return Ok(events),
+                    Some(("event", _)) => is_named = true,
+                    Some(("data", _)) if is_named => is_named = false,
                     Some(("id", id)) => cursor = format!("last-event-id: {id}\r\n"),
                     Some(("data", data)) => events.push(data.parse()?),
                     _ => {}
