@@ -34,7 +34,7 @@ func main() {
 	results := must(bank.PaymentsAPI.Batch(ctx).Batch(api.Batch{Transfers: rows}).Execute()).Results
 	expect(results[0].GetOutcome()+" "+results[1].GetCode(), "committed novel")
 
-	draw := api.DrawStep{Op: "draw", From: []string{"ada"}, To: "shop", Amount: api.PtrString("2.00")}
+	draw := api.DrawStep{Op: "draw", From: []string{"ada"}, To: "shop", Amount: "2.00"}
 	fee := api.TransferStep{Op: "transfer", From: "shop", To: "fees", Amount: "0.30"}
 	sale := api.NewTransaction{Steps: []api.NewStep{api.DrawStepAsNewStep(&draw), api.TransferStepAsNewStep(&fee)}}
 	expect(must(bank.PaymentsAPI.Transaction(ctx).IdempotencyKey("go-3").NewTransaction(sale).Execute()).Effects[0].Amount, "2.00")
