@@ -10,7 +10,7 @@ use raftbank_api::settings::SETTING_EXISTS;
 use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::endpoints::{Endpoints, RETRY_INTERVAL};
 use super::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
@@ -387,15 +387,18 @@ impl<Q: Question> Client<Q> {
         Err(self.timeout_error(retry, last_error).await)
     }
 
-    /// Sends a request once, and waits for this daemon's share of the timeout.
+    /// Sends a request once, and waits for this daemon's share of the timeout. A write that is merely slow stays with
+    /// its node for the whole timeout, because the next node would report it as a duplicate.
     async fn attempt(&self, connection: &Connection<Q>, request: &mut Q, begun: Instant) -> Attempt<Q::Reply> {
         let left = self.time_left(begun);
         let timeout = self.timeout();
         let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
         let share = left.min(timeout / tries);
-        request.set_timeout_ms(Retry::timeout_ms(u64::try_from(share.as_millis()).unwrap_or(u64::MAX)));
+        let may_stay = share < left && request.writes() && self.seeks_leader && connection.knows_leader();
+        let allowed = if may_stay { left } else { share };
+        request.set_timeout_ms(Retry::timeout_ms(u64::try_from(allowed.as_millis()).unwrap_or(u64::MAX)));
         // The grace period lets a late "not executed" arrive; silence would leave the outcome unknown.
-        let limit = left.min(share + timeout / 10);
+        let limit = left.min(allowed + timeout / 10);
         // A read has no effect, so one without a response is as harmless as one that was never sent.
         let silence = if request.writes() { Heard::Nothing } else { Heard::NotSent };
         tokio::select! {
@@ -406,6 +409,7 @@ impl<Q: Question> Client<Q> {
                 Err(_) => Attempt::Unanswered(silence),
             },
             () = self.cut_off(connection), if self.seeks_leader => Attempt::CutOff(silence),
+            () = stalls(connection, share), if may_stay => Attempt::Unanswered(silence),
         }
     }
 
@@ -468,6 +472,19 @@ impl<Q: Question> Client<Q> {
         let connection = self.current_connection().await?;
         let responses = connection.stream(&request).await;
         Ok(Stream { responses, limit: self.timeout(), _connection: connection })
+    }
+}
+
+/// Waits until a node has not confirmed its quorum for a whole `share` of the timeout.
+async fn stalls<Q: Question>(connection: &Connection<Q>, share: Duration) {
+    loop {
+        let deadline = Instant::now() + share;
+        sleep(share / 2).await;
+        let Some(mut probe) = Q::quorum_probe() else { return sleep_until(deadline).await };
+        probe.set_timeout_ms(u32::try_from(share.as_millis()).unwrap_or(u32::MAX));
+        if !connection.call(&probe, share / 2).await.is_ok_and(|reply| reply.error().is_none()) {
+            return sleep_until(deadline).await;
+        }
     }
 }
 

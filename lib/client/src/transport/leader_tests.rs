@@ -68,6 +68,36 @@ async fn write_in_flight_moves_only_once_another_node_has_reached_a_quorum() {
     assert_eq!(write.await.unwrap(), Ok(COMMITTED));
 }
 
+/// Lets half of a node's share of the timeout pass, with two nodes.
+async fn pass_half_a_share() {
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(901)).await;
+    tokio::time::resume();
+}
+
+#[tokio::test]
+async fn slow_write_stays_with_a_node_that_confirms_its_quorum() {
+    let (_dir, mut nodes, write) = write_among(&[true, true]).await;
+    let slow = nodes[0].next().await;
+    assert!(matches!(slow.request, NodeRequest::Write { timeout_ms: 3_000_000.., .. }), "{:?}", slow.request);
+    pass_half_a_share().await;
+    nodes[0].next().await.responder.finish(&NodeReply::Keys(KeysReply { height: 1, keys: Vec::new(), next: None }));
+    slow.responder.finish(&NodeReply::Written(COMMITTED));
+    assert_eq!(write.await.unwrap(), Ok(COMMITTED));
+    assert!(nodes[1].requests.is_empty());
+}
+
+#[tokio::test]
+async fn write_leaves_a_silent_node_after_its_share_of_the_timeout() {
+    let (_dir, mut nodes, write) = write_among(&[true, true]).await;
+    let _stranded = nodes[0].next().await;
+    pass_half_a_share().await;
+    let _probe = nodes[0].next().await;
+    pass_half_a_share().await;
+    nodes[1].next().await.responder.finish(&NodeReply::Written(COMMITTED));
+    assert_eq!(write.await.unwrap(), Ok(COMMITTED));
+}
+
 #[tokio::test]
 async fn write_that_no_node_has_executed_is_not_resent_at_the_last_moment() {
     let (_dir, mut nodes, write) = write_among(&[false; 4]).await;

@@ -127,6 +127,7 @@ async fn client_fails_over_from_silent_and_leaderless_daemons_and_stays() {
     assert_eq!([sent(&first), sent(&second)], [[7], [7]]);
     assert_eq!(healthy.await.unwrap().iter().map(sent).collect::<Vec<_>>(), [[7], [8]]);
     assert!(!again);
+    assert!(matches!(unanswered.try_recv().unwrap().request, NodeRequest::Keys { .. }), "it was asked for its quorum");
     assert!(unanswered.try_recv().is_err());
 }
 
