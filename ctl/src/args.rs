@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use raftbank_client::bodies::Amount;
-use raftbank_client::{Calendar, Span, when};
-use raftbank_ledger::{Day, TIMEOUT_MS_MAX};
-
-use crate::typed::Moment;
+use raftbank_client::{ApiError, request_id, when};
+use raftbank_ledger::{Day, RequestId, TIMEOUT_MS_MAX};
 
 /// The `--id` flag of a write.
 #[derive(Clone, Debug, Default, Args)]
@@ -16,6 +14,13 @@ pub struct IdArg {
     /// result; ids never expire. Default: a random id, printed before the request is sent.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub id: Option<String>,
+}
+
+impl IdArg {
+    /// The id, unless it is left to be generated.
+    pub fn given(&self) -> Result<Option<RequestId>, ApiError> {
+        self.id.as_deref().map(request_id).transpose()
+    }
 }
 
 /// The `--meta` flag of a write.
@@ -70,12 +75,15 @@ pub struct AmountArg {
     /// silently takes the default.
     #[arg(long = "amount", value_name = "AMOUNT", allow_hyphen_values = true)]
     amount_flag: Option<String>,
+    /// Why the command line seems to have lost its amount.
+    #[arg(skip)]
+    pub lost: Option<String>,
 }
 
 impl AmountArg {
     /// The amount, in whichever form it was given.
     pub fn get(self) -> Option<Amount> {
-        self.amount.or(self.amount_flag).map(Amount)
+        self.amount.or(self.amount_flag).map(Amount::Typed).or(self.lost.map(Amount::Lost))
     }
 }
 
@@ -93,27 +101,6 @@ pub struct DateArg {
     /// Value date, such as 2026-11-30. Default: the day of execution, in the ledger's time zone or else UTC.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = when::day)]
     pub date: Option<Day>,
-}
-
-/// The `--from` and `--to` flags of a report.
-#[derive(Clone, Debug, Args)]
-#[allow(clippy::doc_markdown)]
-pub struct SpanArg {
-    /// Start of the range: a date (2026-11-01), a time ("2026-11-01 18:00"), a relative time (-7d) or a block height. A
-    /// date selects by value date; the other forms select by block.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    pub from: Option<Moment>,
-    /// End of the range, inclusive. Default: now.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    pub to: Option<Moment>,
-}
-
-impl SpanArg {
-    /// The span on a ledger with this calendar.
-    pub fn on(&self, calendar: &Calendar) -> Span {
-        let [from, to] = [&self.from, &self.to].map(|end| end.as_ref().map(|end| end.on(calendar)));
-        Span { from, to }
-    }
 }
 
 /// Parses a positive duration of at most one day.
@@ -146,11 +133,9 @@ pub fn pair(text: &str) -> Result<(String, String), String> {
 
 /// Parses a block height.
 pub fn height(text: &str) -> Result<u64, String> {
-    match text.parse() {
-        // `parse` alone would accept a plus sign.
-        Ok(height) if text.bytes().all(|byte| byte.is_ascii_digit()) => Ok(height),
-        _ => Err("expected a block height such as 120; `bankctl blocks` lists heights with their times".to_owned()),
-    }
+    when::height(text).ok_or_else(|| {
+        "expected a block height such as 120; `bankctl blocks` lists heights with their times".to_owned()
+    })
 }
 
 /// Parses an integer in `MIN..=MAX`.

@@ -1,8 +1,6 @@
-//! What a user should know about the ledger's assets, time zone and date. It goes to standard error, because
+//! What a user should know about the ledger's assets and time zone. It goes to standard error, because
 //! scripts parse the results.
 
-use raftbank_client::Calendar;
-use raftbank_frontend::dates::future_date_warning;
 use raftbank_ledger::{Asset, BALANCE_MAX};
 use raftbank_os::zone::utc_offset_s;
 
@@ -47,11 +45,4 @@ pub fn warn_about_zone(zone: &str) {
         "warning: {zone} is UTC{hours:+03}:00, {side} UTC, because the sign in such names is inverted; prefer the name \
          of a place, such as Asia/Tokyo"
     ));
-}
-
-/// Warns if the ledger's date is in the future.
-pub fn warn_about_calendar(calendar: &Calendar) {
-    if let Some(warning) = future_date_warning(calendar, raftbank_os::time::now_ms()) {
-        note(&format!("warning: {warning}"));
-    }
 }

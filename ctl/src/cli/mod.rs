@@ -21,7 +21,7 @@ use crate::commands::history::{blocks, export, find, show, statement, turnover};
 use crate::commands::proofs::{checkpoint, consistency, keys, receipt, verify_consistency, verify_receipt, witness};
 use crate::commands::{accounts, faults, history, holds};
 use crate::context::{Context, Options};
-use crate::failure::{Failure, NO_QUORUM_HINT};
+use crate::failure::Failure;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -45,9 +45,6 @@ pub struct Args {
     pub options: Options,
     #[command(subcommand)]
     pub command: BankCommand,
-    /// What to ask on a terminal first.
-    #[arg(skip)]
-    pub question: Option<&'static str>,
     /// See [`two_ledgers::is_write`].
     #[arg(skip)]
     pub is_write: bool,
@@ -119,9 +116,9 @@ Example:
     Get(get::GetArgs),
     /// Start an interactive shell with history and completion
     ///
-    /// Scripts can also write commands to it, one per line. Commands are pipelined and results are printed in order. A
-    /// command that may depend on an earlier one waits for it; type `help` in the shell for the rules. A failed command
-    /// neither ends the shell nor changes its exit code, so a script must check each result.
+    /// Scripts can also write commands to it, one per line, with `#` comments. Commands are pipelined and results are
+    /// printed in order. A command that may depend on an earlier one waits for it; type `help` in the shell for the
+    /// rules. A failed command does not end the shell, but a script gets the worst exit code of its commands.
     #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > deposit 10\n  > transfer bob 5\n  > balance")]
     Shell,
 
@@ -236,12 +233,6 @@ pub fn command() -> Command {
 
 /// Runs one command. A failure mentions any injected faults that may have caused it.
 pub async fn dispatch(context: &mut Context, command: BankCommand) -> Result<(), Failure> {
-    let takes_local = match &command {
-        BankCommand::Balance(args) => args.is_current(),
-        BankCommand::Accounts(args) => args.is_current(),
-        BankCommand::Get(_) => true,
-        _ => false,
-    };
     // These examine one particular node, so a healthier node is no substitute.
     if matches!(
         command,
@@ -252,9 +243,6 @@ pub async fn dispatch(context: &mut Context, command: BankCommand) -> Result<(),
     let is_about_installation =
         matches!(command, BankCommand::Cluster(_) | BankCommand::Restore(_) | BankCommand::Import(_));
     let Err(mut failure) = run(context, command).await else { return Ok(()) };
-    if takes_local && failure.next == [NO_QUORUM_HINT] {
-        failure.next.push("use --local to read this node's possibly stale state".to_owned());
-    }
     if [codes::UNREACHABLE, codes::NOT_CONFIGURED].contains(&failure.code.as_str()) && context.has_found_no_cluster() {
         failure.message += "; there is no development cluster in ./raftbank-dev either";
         let is_installed = failure.code == codes::UNREACHABLE && std::path::Path::new(deployment::config::ETC).exists();

@@ -5,11 +5,11 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, ArgMatches, Command, CommandFactory, Error, FromArgMatches};
+use clap::{Arg, Command, CommandFactory, Error, FromArgMatches};
 
 use super::help::command;
-use super::{Args, two_ledgers};
-use crate::output::{Format, note};
+use super::{Args, BankCommand, two_ledgers};
+use crate::output::Format;
 
 /// Words that people try as commands, and what to do instead.
 const NOT_COMMANDS: [(&[&str], &str); 7] = [
@@ -51,9 +51,14 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
     if by_count > 1 && matches.contains_id("by") && authors(&words).len() > 1 {
         return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
     }
-    let question = warn_of_swallowed_amount(&matches, &words);
     let is_write = two_ledgers::is_write(&matches);
-    let mut args = Args { question, is_write, ..Args::from_arg_matches_mut(&mut matches)? };
+    let mut args = Args { is_write, ..Args::from_arg_matches_mut(&mut matches)? };
+    match &mut args.command {
+        BankCommand::Refund(refund) => refund.amount.lost = swallowed_amount(&words),
+        BankCommand::Capture(capture) => capture.amount.lost = swallowed_amount(&words),
+        BankCommand::Adjust(adjust) => adjust.amount.lost = swallowed_amount(&words),
+        _ => {}
+    }
     // clap sees no conflict between global options on different sides of the command's name.
     if args.options.json {
         if matches!(args.options.output, Format::Csv | Format::Jsonl) {
@@ -64,29 +69,18 @@ pub fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Re
     Ok(args)
 }
 
-/// With `NOTE` empty, `refund p --memo $NOTE 3` refunds everything. Returns the question for a terminal.
-fn warn_of_swallowed_amount(matches: &ArgMatches, words: &[OsString]) -> Option<&'static str> {
-    let (command_name, given) = matches.subcommand()?;
-    let (effect, question) = match command_name {
-        "refund" => ("refunds everything", "Refund everything?"),
-        "capture" => ("captures everything", "Capture everything?"),
-        "adjust" => ("leaves the amount unchanged", "Change only the expiry?"),
-        _ => return None,
-    };
-    if given.contains_id("amount") || given.contains_id("amount_flag") {
-        return None;
-    }
+/// With `NOTE` empty, `refund p --memo $NOTE 3` has no amount, and would refund everything.
+fn swallowed_amount(words: &[OsString]) -> Option<String> {
     let is_amount = |text: &str| {
         text.bytes().any(|byte| byte.is_ascii_digit()) && text.chars().all(|c| "0123456789.,$€£¥".contains(c))
     };
     let mut pairs = words.windows(2).filter_map(|pair| pair[0].to_str().zip(pair[1].to_str()));
     let (option, value) =
         pairs.rfind(|(option, value)| ["--memo", "--id", "--by"].contains(option) && is_amount(value))?;
-    note(&format!(
-        "warning: {value} is read as the value of {option}, so this {effect}. Is a variable empty? \
-         Give the amount with --amount, or write {option}={value}"
-    ));
-    (!given.get_flag("dry_run")).then_some(question)
+    Some(format!(
+        "{value} is read as the value of {option}, which leaves no amount; is a variable empty? Write --amount {value}, \
+         or {option}={value}"
+    ))
 }
 
 /// Before `prune` was a subcommand, `backup prune` wrote into an existing directory of that name. Returns the words that

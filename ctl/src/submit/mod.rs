@@ -5,11 +5,9 @@ mod balances;
 use raftbank_api::causes::without_step_label;
 use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
-use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
-use raftbank_client::{
-    AccountAfter, Built, Draft, Execution, Form, Warning, WriteOptions, WriteReport, request, request_id, with_metadata,
-};
-use raftbank_ledger::{Effect, LineKind, Operation, Refusal, Request, RequestId};
+use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
+use raftbank_client::{AccountAfter, Built, Draft, Execution, Form, WriteOptions, WriteReport, request, with_metadata};
+use raftbank_ledger::{Effect, Operation, Refusal, Request, RequestId};
 
 use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
@@ -17,8 +15,6 @@ use crate::failure::Failure;
 use crate::output::describe;
 use crate::output::totals::attested;
 use crate::output::{self, Format, note};
-use crate::prompt;
-use crate::typed::check_amount;
 
 /// The outcome of an id is final.
 const NEW_ID_HINT: &str = "use a new id to try again";
@@ -47,29 +43,25 @@ pub async fn send_step(
     step: NewStep,
     form: Form,
 ) -> Result<(), Failure> {
-    let built = build_step(context, &write, step, form).await?;
+    let built = build_step(context, &write, date, step, form).await?;
     send_built(context, write, date, built).await
 }
 
-/// Builds one step, and checks that its amount is not ambiguous.
-pub async fn build_step(context: &Context, write: &WriteArgs, step: NewStep, form: Form) -> Result<Built, Failure> {
-    let id = write.id.id.as_deref().map(request_id).transpose()?;
+/// Builds one step.
+pub async fn build_step(
+    context: &Context,
+    write: &WriteArgs,
+    date: DateArg,
+    step: NewStep,
+    form: Form,
+) -> Result<Built, Failure> {
+    let id = write.id.given()?;
     let steps = [step];
     let mut draft = Draft::new(&steps, form);
     draft.id = id.as_ref();
+    draft.date = date.date;
     draft.needs_holds = false;
-    let built = context.with_spinner(context.node.build(draft)).await.map_err(|failed| not_built(failed.error))?;
-    let typed = match &steps[0] {
-        NewStep::Transfer { amount, .. } | NewStep::Hold { amount, .. } => Some(amount),
-        NewStep::Post { amount, .. }
-        | NewStep::Adjust { amount, .. }
-        | NewStep::Reverse { amount, .. }
-        | NewStep::Draw { amount, .. }
-        | NewStep::Open { overdraft: amount, .. } => amount.as_ref(),
-        NewStep::Void { .. } => None,
-    };
-    typed.zip(built.asset).map_or(Ok(()), |(Amount(typed), asset)| check_amount(typed, asset))?;
-    Ok(built)
+    context.with_spinner(context.node.build(draft)).await.map_err(|failed| not_built(failed.error))
 }
 
 /// The failure of a write that was never sent.
@@ -97,7 +89,7 @@ pub async fn send_built(context: &mut Context, write: WriteArgs, date: DateArg, 
 
 /// Builds the request from an operation and the write flags.
 pub fn build(write: &WriteArgs, date: DateArg, operation: Operation) -> Result<Request, Failure> {
-    let id = write.id.id.as_deref().map(request_id).transpose()?.unwrap_or_else(random_id);
+    let id = write.id.given()?.unwrap_or_else(random_id);
     Ok(with_metadata(request(id, date.date, operation)?, NewMetadata(write.meta.meta.clone()))?)
 }
 
@@ -113,15 +105,14 @@ async fn submit(
     let options =
         WriteOptions { is_dry_run: write.dry_run.dry_run, is_remainder, has_generated_id: write.id.id.is_none() };
     let id = request.id.as_str();
-    let confirmed = if options.is_dry_run { Vec::new() } else { confirm_draws(context, &request, options).await? };
     if options.has_generated_id && !options.is_dry_run {
         output::new_id(id);
     }
     let execution = context.with_spinner(context.node.execute_with_effects(&request, options)).await;
-    let mut execution = execution.map_err(|error| without_outcome(id, error, options))?;
-    if !context.out.is_json() {
-        execution.report.warnings.retain(|warning| !confirmed.contains(warning));
-    }
+    let execution = match execution {
+        Ok(execution) => execution,
+        Err(error) => return Err(without_outcome(context, id, error, options).await),
+    };
     let report = &execution.report;
     let text = match written(id, report.written.clone(), &[]) {
         Ok((_, text)) if !report.is_dry_run => text,
@@ -134,27 +125,11 @@ async fn submit(
     Ok(())
 }
 
-/// On a terminal, dry-runs a dated sweep or draw, and asks before going on if that brings warnings. Returns the warnings
-/// that the user has accepted.
-async fn confirm_draws(context: &Context, request: &Request, options: WriteOptions) -> Result<Vec<Warning>, Failure> {
-    let has_draw = request.operation.steps().any(|step| step.kind == LineKind::Draw);
-    if !has_draw || request.date.is_none() || !prompt::can_ask() {
-        return Ok(Vec::new());
+async fn without_outcome(context: &Context, id: &str, mut error: ApiError, options: WriteOptions) -> Failure {
+    if error.code == codes::ID_REUSED {
+        let mut messages = context.node.explain_reuse(vec![id.to_owned()], |_| true).await;
+        error.message = messages.remove(id).unwrap_or(error.message);
     }
-    let dry_run = context.node.execute_with_effects(request, WriteOptions { is_dry_run: true, ..options });
-    let tried = context.with_spinner(dry_run).await;
-    let report = tried.map_err(|error| without_outcome(request.id.as_str(), error, options))?.report;
-    // A retry moves nothing, and must get its first outcome.
-    if report.written.duplicate || report.warnings.is_empty() {
-        return Ok(Vec::new());
-    }
-    for warning in &report.warnings {
-        note(&format!("warning: {warning}"));
-    }
-    if prompt::is_declined("Move the money anyway?", false) { Err(prompt::cancelled()) } else { Ok(report.warnings) }
-}
-
-fn without_outcome(id: &str, error: ApiError, options: WriteOptions) -> Failure {
     if options.is_dry_run {
         return error.into();
     }

@@ -12,7 +12,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Amount, Body, Key, MetadataOnly, Segment};
-use super::query::{Mode, NoQuery};
+use super::query::Mode;
 use super::responses::{Problems, WriteParams, Writes};
 use super::write::{Done, Write};
 use crate::app::App;
@@ -148,15 +148,18 @@ async fn set_overdraft(
     Body(body): Body<NewOverdraft>,
 ) -> Result<Done, Problem> {
     let account = account(&name)?;
-    let operation = overdraft(&caller, &id, account, &body.overdraft.0).await.map_err(|why| why.of(id.as_str()))?;
+    let operation = overdraft(&caller, &id, account, &body.overdraft).await.map_err(|why| why.of(id.as_str()))?;
     run(&caller, mode, id, operation, body.metadata).await
 }
 
-async fn overdraft(caller: &Caller, id: &RequestId, account: Account, text: &str) -> Result<Operation, Problem> {
+async fn overdraft(caller: &Caller, id: &RequestId, account: Account, limit: &Amount) -> Result<Operation, Problem> {
     // Rights first: the lookup would tell whether a foreign account exists.
     caller.may(id, &Operation::Overdraft { account: account.clone(), asset: Asset::NONE, overdraft: 0 })?;
     let asset = caller.client().asset_of(&account, None).await.map_err(|error| Problem::from(error).of_lookup())?;
-    Ok(Operation::Overdraft { account, asset, overdraft: money::overdraft(text, asset)? })
+    if let Some(doubt) = limit.doubt(asset) {
+        caller.client().refuse_unless_recorded(Some(id), doubt).await?;
+    }
+    Ok(Operation::Overdraft { account, asset, overdraft: money::overdraft(limit.text(), asset)? })
 }
 
 /// Change an account's metadata.
@@ -198,7 +201,7 @@ struct PeriodBody {
 /// Also returns the ledger's time zone and its current day.
 #[utoipa::path(get, path = "/v1/period", tag = "reports",
     responses((status = 200, description = "The last closed day.", body = PeriodBody), Problems))]
-async fn period(caller: Caller, _: NoQuery) -> Result<Json<PeriodBody>, Problem> {
+async fn period(caller: Caller) -> Result<Json<PeriodBody>, Problem> {
     let client = caller.client();
     let day = client.closed_through(false).await?;
     let calendar = client.calendar().await?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Query;
-use raftbank_client::bodies::{HoldBody, HoldsBody, NewMetadata, NewStep, null_as_default, pairs};
+use raftbank_client::bodies::{HoldBody, HoldsBody, NewMetadata, NewStep, null_as_default, optional_amount, pairs};
 use raftbank_client::ledger::{Account, RequestId};
 use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
@@ -13,8 +13,8 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Body, Checked, Key, MetadataOnly, Payment, Segment, day};
-use super::query::{Mode, NoQuery, PostMode};
+use super::input::{Amount, Body, Checked, Key, MetadataOnly, Segment, day};
+use super::query::Mode;
 use super::responses::{Lookups, WriteParams, Writes};
 use super::write::{Done, Write};
 use crate::app::App;
@@ -64,7 +64,9 @@ pub struct NewHold {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Posting {
-    /// The amount to post. If absent or `null`: all that is held.
+    /// The amount to post. If absent: all that is held.
+    #[serde(default, deserialize_with = "optional_amount")]
+    #[schema(nullable = false)]
     pub amount: Option<Amount>,
     /// If false, the remainder stays held instead of being released. That needs an `amount`, and feature level 3.
     #[serde(rename = "final")]
@@ -88,6 +90,8 @@ pub struct Posting {
 #[serde(deny_unknown_fields)]
 pub struct Adjustment {
     /// The amount to hold from now on, apart from what was posted already.
+    #[serde(default, deserialize_with = "optional_amount")]
+    #[schema(nullable = false)]
     pub amount: Option<Amount>,
     /// The expected asset, such as `EUR`. If the hold is in a different asset, nothing is executed.
     pub asset: Option<String>,
@@ -133,15 +137,10 @@ struct HoldWithMetadata {
 ///
 /// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(WriteParams), responses(Writes))]
-async fn hold(
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Payment(body, notation): Payment<NewHold>,
-) -> Result<Done, Problem> {
+async fn hold(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewHold>) -> Result<Done, Problem> {
     let NewHold { from, to, amount, asset, expires_in_s, memo, four_eyes, metadata } = body;
     let step = NewStep::Hold { id: id.to_string(), from, to, amount, asset, expires_in_s, memo, four_eyes };
-    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// List open holds.
@@ -172,7 +171,7 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
 #[utoipa::path(get, path = "/v1/holds/{id}", tag = "holds",
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The hold.", body = HoldBody), Lookups))]
-async fn get_hold(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<HoldWithMetadata>, Problem> {
+async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldWithMetadata>, Problem> {
     let id = request_id(&id)?;
     let (hold, metadata) = caller.current_hold(&id).await?;
     Ok(Json(HoldWithMetadata { hold: HoldBody::new(&id, &hold), metadata: pairs(&metadata) }))
@@ -213,17 +212,17 @@ pub async fn open_holds(
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn post(
     caller: Caller,
-    PostMode(mode): PostMode,
+    mode: Mode,
     Segment(hold): Segment,
     Key(id): Key,
-    Payment(body, notation): Payment<Posting>,
+    Body(body): Body<Posting>,
 ) -> Result<Done, Problem> {
     let Posting { amount, is_final, asset, memo, date, metadata } = body;
     let hold = request_id(&hold)?.to_string();
     let date = day(date.as_deref())?;
     let form = if is_final == Some(false) { Form::Transaction } else { Form::Single };
     let step = NewStep::Post { hold, amount, asset, memo, is_final };
-    Write::of(&caller, id, date, &[step], form).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, date, &[step], form).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Adjust a hold.
@@ -237,11 +236,11 @@ async fn adjust(
     mode: Mode,
     Segment(hold): Segment,
     Key(id): Key,
-    Payment(body, notation): Payment<Adjustment>,
+    Body(body): Body<Adjustment>,
 ) -> Result<Done, Problem> {
     let Adjustment { amount, asset, expires_in_s, metadata } = body;
     let steps = [NewStep::Adjust { hold, amount, asset, expires_in_s }];
-    Write::of(&caller, id, None, &steps, Form::Transaction).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, None, &steps, Form::Transaction).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Void a hold.

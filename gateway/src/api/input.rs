@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use raftbank_client::api::When;
 pub use raftbank_client::bodies::Amount;
 use raftbank_client::bodies::NewMetadata;
-use raftbank_client::ledger::{Day, Money, RequestId};
+use raftbank_client::ledger::{Day, RequestId};
 use raftbank_client::{Calendar, Span, request_id, when};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -89,31 +89,6 @@ impl Whole {
             Problem::usage("bad_json", format!("{what}: {error}"))
         })
     }
-
-    /// How it writes its amounts, which [`Amount`] does not keep.
-    ///
-    /// # Errors
-    /// `bad_json`.
-    pub fn notation(&self) -> Result<Notation, Problem> {
-        #[derive(Deserialize)]
-        struct Part {
-            #[serde(default)]
-            amount: Value,
-            #[serde(alias = "transfers")]
-            steps: Option<Vec<Part>>,
-        }
-        let is_number = |rest: &str| {
-            let value = rest.trim_ascii_start().strip_prefix(':').unwrap_or_default();
-            value.trim_ascii_start().starts_with(|first: char| first.is_ascii_digit())
-        };
-        // Saves nearly all bodies the second parse.
-        if !str::from_utf8(&self.0).is_ok_and(|text| text.split("\"amount\"").skip(1).any(is_number)) {
-            return Ok(Notation(Vec::new()));
-        }
-        let Part { amount, steps } = self.json()?;
-        let of_steps = steps.map(|steps| steps.iter().map(|step| step.amount.is_number()).collect());
-        Ok(Notation(of_steps.unwrap_or_else(|| vec![amount.is_number()])))
-    }
 }
 
 fn slow_body() -> Problem {
@@ -129,34 +104,6 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
         Whole::from_request(request, state).await?.json().map(Self)
-    }
-}
-
-/// A JSON body with amounts.
-pub struct Payment<T>(pub T, pub Notation);
-
-impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Payment<T> {
-    type Rejection = Problem;
-
-    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
-        let body = Whole::from_request(request, state).await?;
-        Ok(Self(body.json()?, body.notation()?))
-    }
-}
-
-/// For each step or row of a body, whether its amount is a JSON number.
-#[derive(Clone, Debug)]
-pub struct Notation(Vec<bool>);
-
-impl Notation {
-    /// Other payment APIs take cents as integers, so that 1250 means 12.50 there.
-    pub fn warning(&self, position: usize, read_as: Money) -> Option<String> {
-        (self.0.get(position) == Some(&true)).then(|| {
-            format!(
-                "a JSON number counts whole units and not cents, so this amount was read as {read_as}. Send amounts \
-                 as strings, such as \"12.50\""
-            )
-        })
     }
 }
 
@@ -308,19 +255,12 @@ mod tests {
     }
 
     #[test]
-    fn only_an_amount_counts_as_a_number() {
-        let numbers = |body: &str| Whole(body.into()).notation().unwrap().0;
-        assert_eq!(
-            numbers(r#"{"metadata":{"amount":"1"},"steps":[{"amount":"1"},{},{"amount" : 7}]}"#),
-            [false, false, true]
-        );
-        assert!(numbers(r#"{"amount":"7","memo":"\"amount\":7","to":"amount","step":7}"#).is_empty());
-    }
-
-    #[test]
     fn amount_is_never_rounded() {
-        let read =
-            |text: &str| serde_json::from_str::<Amount>(text).map(|amount| amount.0).map_err(|error| error.to_string());
+        let read = |text: &str| {
+            serde_json::from_str::<Amount>(text)
+                .map(|amount| amount.text().to_owned())
+                .map_err(|error| error.to_string())
+        };
         assert_eq!(read("\"12.50\""), Ok("12.50".to_owned()));
         assert_eq!((read("12"), read("-3")), (Ok("12".to_owned()), Ok("-3".to_owned())));
         assert!(read("12.5").unwrap_err().contains("as a string"));

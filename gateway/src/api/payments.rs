@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raftbank_client::bodies::{NewMetadata, NewStep, null_as_default};
+use raftbank_client::bodies::{NewMetadata, NewStep, StepChoice, null_as_default, optional_amount};
 use raftbank_client::ledger::{Account, LEGS_MAX};
 use raftbank_client::{Form, request_id};
 use serde::Deserialize;
@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Key, Payment, Segment, day};
+use super::input::{Amount, Body, Key, Segment, day};
 use super::query::Mode;
 use super::responses::{WriteParams, Writes};
 use super::write::{Done, Write};
@@ -119,13 +119,16 @@ pub struct Cash {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reversal {
-    /// The amount to refund. If absent or `null`: everything not yet refunded. If the payment moved money several
+    /// The amount to refund. If absent: everything not yet refunded. If the payment moved money several
     /// times, an amount needs a `step`.
+    #[serde(default, deserialize_with = "optional_amount")]
+    #[schema(nullable = false)]
     pub amount: Option<Amount>,
     /// The step of a transaction or the leg of a linked transfer to refund, from 0. If absent: all of them, the last
     /// first. Needs feature level 2.
-    #[schema(maximum = 127)]
-    pub step: Option<u8>,
+    #[serde(default)]
+    #[schema(value_type = Option<u8>, maximum = 127)]
+    pub step: StepChoice,
     /// If true, it may overdraw the account that repays, even a frozen one. Needs the `force` role and feature level 3.
     #[serde(default, deserialize_with = "null_as_default")]
     pub force: bool,
@@ -155,16 +158,11 @@ fn form(force: bool) -> Form {
 /// with the same key until the status is 200, 201, 409 or 422.
 #[utoipa::path(post, path = "/v1/transfers", tag = "payments", request_body = Transfer, params(WriteParams),
     responses(Writes))]
-async fn transfer(
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Payment(body, notation): Payment<Transfer>,
-) -> Result<Done, Problem> {
+async fn transfer(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Transfer>) -> Result<Done, Problem> {
     let Transfer { from, to, amount, asset, memo, date, force, metadata } = body;
     let date = day(date.as_deref())?;
     let step = NewStep::Transfer { from, to, amount, asset, memo, force };
-    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Submit a linked transfer.
@@ -172,51 +170,36 @@ async fn transfer(
 /// The legs are atomic: either all commit or none does.
 #[utoipa::path(post, path = "/v1/transfers/linked", tag = "payments", request_body = Linked, params(WriteParams),
     responses(Writes))]
-async fn linked(
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Payment(body, notation): Payment<Linked>,
-) -> Result<Done, Problem> {
+async fn linked(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Linked>) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
     if body.transfers.len() > LEGS_MAX {
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
     }
     let step = |LinkedLeg { from, to, amount, asset, memo }| NewStep::transfer(from, to, amount, asset, memo);
     let steps: Vec<_> = body.transfers.into_iter().map(step).collect();
-    Write::of(&caller, id, date, &steps, Form::Linked).await?.with_metadata(body.metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, date, &steps, Form::Linked).await?.with_metadata(body.metadata)?.run(mode).await
 }
 
 /// Deposit money.
 ///
 /// Credits the account from `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/credits", tag = "payments", request_body = Cash, params(WriteParams), responses(Writes))]
-async fn credit(
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Payment(body, notation): Payment<Cash>,
-) -> Result<Done, Problem> {
+async fn credit(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Cash>) -> Result<Done, Problem> {
     let Cash { account, amount, asset, memo, date, metadata } = body;
     let date = day(date.as_deref())?;
     let step = NewStep::transfer(Account::WORLD, account, amount, asset, memo);
-    Write::of(&caller, id, date, &[step], Form::Deposit).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, date, &[step], Form::Deposit).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Withdraw money.
 ///
 /// Debits the account to `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/debits", tag = "payments", request_body = Cash, params(WriteParams), responses(Writes))]
-async fn debit(
-    caller: Caller,
-    mode: Mode,
-    Key(id): Key,
-    Payment(body, notation): Payment<Cash>,
-) -> Result<Done, Problem> {
+async fn debit(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<Cash>) -> Result<Done, Problem> {
     let Cash { account, amount, asset, memo, date, metadata } = body;
     let date = day(date.as_deref())?;
     let step = NewStep::transfer(account, Account::WORLD, amount, asset, memo);
-    Write::of(&caller, id, date, &[step], Form::Withdrawal).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, date, &[step], Form::Withdrawal).await?.with_metadata(metadata)?.run(mode).await
 }
 
 /// Refund a payment.
@@ -229,11 +212,11 @@ async fn reverse(
     mode: Mode,
     Segment(payment): Segment,
     Key(id): Key,
-    Payment(body, notation): Payment<Reversal>,
+    Body(body): Body<Reversal>,
 ) -> Result<Done, Problem> {
     let payment = request_id(&payment)?;
     let date = day(body.date.as_deref())?;
     let Reversal { amount, step, force, asset, memo, metadata, .. } = body;
     let step = NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo, force };
-    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.pay(mode, notation).await
+    Write::of(&caller, id, date, &[step], form(force)).await?.with_metadata(metadata)?.run(mode).await
 }

@@ -1,14 +1,15 @@
 //! The path of every write: its steps are built and authorized, it is sent or dry-run under its id, and the node's reply
 //! becomes the response.
 
+use std::collections::BTreeMap;
+
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::api::codes;
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
-use raftbank_client::ledger::{Asset, Day, Money, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
+use raftbank_client::ledger::{Day, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
 use raftbank_client::{Culprit, Draft, Execution, Facts, Form, Freshness, StepError, WriteOptions, WriteReport};
 
-use super::input::Notation;
 use super::json::json;
 use super::query::Mode;
 use crate::caller::Caller;
@@ -31,12 +32,8 @@ pub struct Write<'a> {
     caller: &'a Caller,
     /// The request.
     pub request: Request,
-    /// The asset in which its last amount was read.
-    pub asset: Option<Asset>,
     /// The leader may reduce it to what is left of the payment that it refunds.
     pub is_remainder: bool,
-    /// The steps whose amount has no decimals although its asset has some.
-    pub whole_amounts: Vec<(usize, Money)>,
     /// Unless the caller wrote a transaction, a step number would only confuse.
     form: Form,
 }
@@ -50,7 +47,7 @@ impl<'a> Write<'a> {
         let request =
             caller.may(&id, &operation).and_then(|()| Ok(raftbank_client::request(id.clone(), None, operation)?));
         let request = request.map_err(|problem| problem.of(id.as_str()))?;
-        Ok(Self { caller, request, asset: None, is_remainder: false, whole_amounts: Vec::new(), form: Form::Single })
+        Ok(Self { caller, request, is_remainder: false, form: Form::Single })
     }
 
     /// Builds and authorizes steps, with at most one read unless they name something that the node lacks.
@@ -65,7 +62,7 @@ impl<'a> Write<'a> {
         form: Form,
     ) -> Result<Self, Problem> {
         let build = |facts: &Facts| Self::from_facts(caller, &id, date, steps, form, facts);
-        caller.with_facts(draft(&id, steps, form), build).await.map_err(|problem| problem.of(id.as_str()))
+        caller.with_facts(draft(&id, date, steps, form), build).await.map_err(|problem| problem.of(id.as_str()))
     }
 
     /// [`Write::of`] with facts that were read already.
@@ -91,16 +88,14 @@ impl<'a> Write<'a> {
                 caller.may_name(step, &steps[..number], facts).map_err(|problem| denial(problem.in_step(number)))?;
             }
         }
-        let mut built = draft(id, steps, form).build(facts).map_err(invalid)?;
+        let built = draft(id, date, steps, form).build(facts).map_err(invalid)?;
         caller.may_take(id, &built.prepared, facts).map_err(denial)?;
         let limit = caller.within_limit(id, &built.prepared, facts).map_err(denial);
-        let whole_amounts = std::mem::take(&mut built.whole_amounts);
-        let asset = built.asset;
         let is_remainder = built.is_remainder;
         let operation = built.into_operation().map_err(invalid);
         // Routes differ in which of two mistakes they report.
         let (limit, operation) = match (limit, operation) {
-            (_, Err(wrong_asset)) if form == Form::Transaction => return Err(wrong_asset),
+            (_, Err(objection)) if form == Form::Transaction => return Err(objection),
             (limit, operation) => (limit?, operation?),
         };
         caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied))?;
@@ -116,7 +111,7 @@ impl<'a> Write<'a> {
             Some(_) => facts.require(Freshness::Current)?,
             None => {}
         }
-        Ok(Self { caller, request, asset, is_remainder, whole_amounts, form })
+        Ok(Self { caller, request, is_remainder, form })
     }
 
     /// Adds metadata.
@@ -137,23 +132,7 @@ impl<'a> Write<'a> {
     /// # Errors
     /// As [`Write::send`].
     pub async fn run(&self, mode: Mode) -> Result<Done, Problem> {
-        let mut body = WrittenBody::from(&self.execute(mode.is_dry_run).await?);
-        if let Some(warning) = mode.warning() {
-            body.warnings.get_or_insert_default().push(warning);
-        }
-        Ok(Done(body))
-    }
-
-    /// [`Write::run`] for a body with amounts, which warns of those that are JSON numbers.
-    ///
-    /// # Errors
-    /// As [`Write::send`].
-    pub async fn pay(&self, mode: Mode, notation: Notation) -> Result<Done, Problem> {
-        let mut done = self.run(mode).await?;
-        for warning in self.whole_amounts.iter().filter_map(|(step, money)| notation.warning(*step, *money)) {
-            done.0.warnings.get_or_insert_default().push(warning);
-        }
-        Ok(done)
+        Ok(Done(WrittenBody::from(&self.execute(mode.is_dry_run).await?)))
     }
 
     /// Sends it, and waits for its outcome.
@@ -180,8 +159,17 @@ impl<'a> Write<'a> {
             if is_dry_run { problem.of_dry_run() } else { problem }
         };
         let options = WriteOptions { is_dry_run, is_remainder: *is_remainder, has_generated_id: false };
-        let execution = caller.client().execute_with_effects(request, options).await;
-        let mut execution = execution.map_err(|error| in_request(error.into()))?;
+        let mut execution = match caller.client().execute_with_effects(request, options).await {
+            Ok(execution) => execution,
+            Err(mut error) => {
+                if error.code == codes::ID_REUSED {
+                    // Boxed, so that it does not enlarge the future of every payment.
+                    let mut messages = Box::pin(explain_reuse(caller, vec![request.id.to_string()])).await;
+                    error.message = messages.remove(request.id.as_str()).unwrap_or(error.message);
+                }
+                return Err(in_request(error.into()));
+            }
+        };
         if let Err(problem) = Problem::unless_committed(&execution.report.written) {
             return Err(in_request(problem.blaming(&self.visible(execution.report.culprit))));
         }
@@ -202,9 +190,15 @@ impl<'a> Write<'a> {
     }
 }
 
-fn draft<'a>(id: &'a RequestId, steps: &'a [NewStep], form: Form) -> Draft<'a> {
+/// Better messages for `id_reused`, by id. A token with limited access learns only the outcomes of its own requests.
+pub async fn explain_reuse(caller: &Caller, ids: Vec<String>) -> BTreeMap<String, String> {
+    caller.client().explain_reuse(ids, |recorded| caller.token.rights.sees_all() || caller.is_author(recorded)).await
+}
+
+fn draft<'a>(id: &'a RequestId, date: Option<Day>, steps: &'a [NewStep], form: Form) -> Draft<'a> {
     let mut draft = Draft::new(steps, form);
     draft.id = Some(id);
+    draft.date = date;
     draft.needs_accounts = form != Form::Transaction;
     draft
 }

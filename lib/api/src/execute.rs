@@ -12,10 +12,16 @@ pub struct FactsQuery {
     pub accounts: Vec<String>,
     /// The holds that are captured, adjusted or voided. For an id that is no hold's, its entry is returned instead.
     pub holds: Vec<String>,
-    /// The payments that are refunded, each with its step or leg. Their entries, holds and refund totals are returned.
+    /// The payments that are refunded, each with its step or leg. Their entries, holds, captures and refund totals are
+    /// returned.
     pub payments: Vec<(String, Option<u8>)>,
     /// Further ids whose entries are wanted.
     pub entries: Vec<String>,
+}
+
+impl FactsQuery {
+    /// The most `entries` in one query.
+    pub const ENTRIES_MAX: usize = 256;
 }
 
 /// The response to a [`FactsQuery`]. It omits what does not exist.
@@ -38,6 +44,8 @@ pub struct FactsReply {
     pub entries: Vec<(String, u64, serde_bytes::ByteBuf)>,
     /// Ids with their canonically encoded refund totals.
     pub refunded: Vec<(String, Vec<u8>)>,
+    /// The ledger's time zone, if it has one.
+    pub time_zone: Option<String>,
 }
 
 /// All that the caller of a write or a dry run is told.
@@ -57,10 +65,10 @@ pub struct ExecutedReply {
     pub cause: RefusalCause,
     /// A remark for people on a refusal, from the node's current state.
     pub detail: Option<String>,
-    /// Probable mistakes that neither the entry nor the holds show.
+    /// Remarks for people on a write that commits.
     pub warnings: Vec<String>,
     /// From the state machine: the entry is no longer at hand, and the daemon must read it from the index. From the
-    /// daemon: the cause or a warning takes a search that is too long for a write, and the client must ask for it.
+    /// daemon: the cause takes a search that is too long for a write, and the client must ask for it.
     pub is_partial: bool,
 }
 

@@ -20,8 +20,9 @@
 #![doc = include_str!("../examples/pay.rs")]
 //! ```
 //!
-//! [`NodeClient::build`] makes an operation from steps. [`NodeClient::execute_with_effects`] also returns what moved,
-//! the cause of a refusal and warnings, and can do a dry run. Other methods return a statement
+//! [`NodeClient::build`] makes an operation from steps, and refuses probable mistakes.
+//! [`NodeClient::execute_with_effects`] also returns what moved and the cause of a refusal, and can do a dry run.
+//! Other methods return a statement
 //! ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt_for`]).
 //! [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
@@ -52,8 +53,8 @@ pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
     Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, RefundablePart, Report,
-    STALE_FACTS, Search, annotated, check_height, headline_amounts, is_refunded_in_full, main_line, matches_search,
-    mistaken_height, principal_lines,
+    ReportPrefix, STALE_FACTS, Search, annotated, check_height, headline_amounts, is_refunded_in_full, main_line,
+    matches_search, mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::{ScanAt, ScannedAccount};
@@ -77,8 +78,7 @@ pub use read::totals::{TotalsAt, attest, prefix};
 pub use read::turnover::{TurnoverPage, TurnoverReport, TurnoverRow};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
 pub use write::{
-    Built, Culprit, Decided, Draft, DryRun, Execution, Form, LaterCapture, Prepared, PreparedRefund, StepError,
-    Warning, WriteOptions, WriteReport,
+    Built, Culprit, Decided, Draft, DryRun, Execution, Form, Prepared, StepError, WriteOptions, WriteReport, far_date,
 };
 
 /// A client for one or more nodes.

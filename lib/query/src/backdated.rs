@@ -1,12 +1,12 @@
-//! Warnings about backdated sweeps and draws.
+//! Checks backdated sweeps and draws.
 //!
 //! The ledger takes their amounts from the current balances, whatever their value date. A sweep that is dated
 //! 31 December therefore takes January's money too, which a closing entry never means.
 
 use std::collections::BTreeMap;
 
-use raftbank_api::When;
-use raftbank_ledger::{Account, Balance, Day, Entry, EntryLine, Step};
+use raftbank_api::{FailKind, When};
+use raftbank_ledger::{Account, Balance, Day, Entry, Step};
 
 use crate::balances::SpanBalances;
 use crate::span::Span;
@@ -18,24 +18,12 @@ pub(crate) fn date_of(entry: &Entry, booked: impl FnOnce() -> Day) -> Option<Day
     entry.request.date.filter(|date| has_draw && *date < booked())
 }
 
-/// One warning for each account whose balance on `date` does not fit what the entry takes from it. `is_recorded` is false
-/// for a dry run, whose movements `source` lacks.
-pub(crate) fn warnings(
-    source: &impl Source,
-    entry: &Entry,
-    date: Day,
-    is_recorded: bool,
-) -> Result<Vec<String>, Error> {
+/// Rejects the entry of a dry run if an account's balance on `date` does not fit what the entry takes from it.
+pub(crate) fn check(source: &impl Source, entry: &Entry, date: Day) -> Result<(), Error> {
     let bounds = Span { from: None, to: Some(When::Day(date.number())) }.bounds(source, source.head())?;
     let lines = entry.lines(&[]);
     // What must be added to the balances in `source` to get those before the current step.
-    let mut offsets = BTreeMap::new();
-    if is_recorded {
-        for line in &lines {
-            post(&mut offsets, line, -1);
-        }
-    }
-    let mut warnings = Vec::new();
+    let mut offsets = BTreeMap::<&Account, Balance>::new();
     let steps = entry.request.transaction().into_iter().flat_map(|transaction| &transaction.steps);
     for (number, step) in steps.enumerate() {
         let own_lines: Vec<_> = lines.iter().filter(|line| line.step == number).collect();
@@ -53,25 +41,19 @@ pub(crate) fn warnings(
             let moved: Balance = taken.map(|line| Balance::from(line.amount)).sum();
             let is_sweep = matches!(step, Step::Draw { amount: None, .. });
             if moved > balance.max(0) || is_sweep && moved != balance {
-                warnings.push(format!(
-                    "this {verb} takes {} from {account}, but the account's balance on {date} is {} without it, so that \
-                     day ends at {}. A {verb} goes by what is available now; to move a fixed amount, use a transfer",
+                let message = format!(
+                    "this {verb} would take {} from {account}, whose balance on {date} is {}, because a {verb} goes by \
+                     what is available now; use a transfer of a fixed amount, or leave out the date",
                     asset.tell(moved),
-                    asset.tell(balance),
-                    asset.tell(balance - moved)
-                ));
+                    asset.tell(balance)
+                );
+                return Err(Error::failed(FailKind::Usage, "bad_date", message));
             }
         }
-        for line in own_lines {
-            post(&mut offsets, line, 1);
+        for line in own_lines.into_iter().filter(|line| line.moved) {
+            *offsets.entry(&line.from).or_default() -= Balance::from(line.amount);
+            *offsets.entry(&line.to).or_default() += Balance::from(line.amount);
         }
     }
-    Ok(warnings)
-}
-
-fn post<'a>(offsets: &mut BTreeMap<&'a Account, Balance>, line: &'a EntryLine<'_>, sign: Balance) {
-    if line.moved {
-        *offsets.entry(&line.from).or_default() -= sign * Balance::from(line.amount);
-        *offsets.entry(&line.to).or_default() += sign * Balance::from(line.amount);
-    }
+    Ok(())
 }

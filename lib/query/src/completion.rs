@@ -1,5 +1,5 @@
-//! Completes the state machine's reply to a write with warnings and the details of a refusal, and a retry's reply with
-//! its recorded entry. Most replies need only the node's memory.
+//! Completes the state machine's reply to a write with the details of a refusal, and a retry's reply with its recorded
+//! entry. Most replies need only the node's memory.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,13 +9,9 @@ use raftbank_ledger::{
     Account, Day, Entry, Money, Operation, Outcome, Pending, Refusal, RequestId, State, Step, accounts_named,
 };
 
-use crate::day::{block_day, listed_day};
 use crate::facts::Finder;
-use crate::warnings::{incoming_holds, period_unchanged, possibly_later_payments, refund_predates};
+use crate::warnings::period_unchanged;
 use crate::{Error, Position, Sink, Source, backdated, explain, recorded_cause};
-
-/// The most holds that are searched for a warning on the node's thread.
-const HOLDS_SCANNED_MAX: usize = 10_000;
 
 /// Adds what `state` can tell. Returns whether the reply is complete without [`from_index`]. `today` is in the
 /// ledger's zone.
@@ -38,36 +34,22 @@ pub fn from_memory(reply: &mut ExecutedReply, state: &State, today: impl FnOnce(
         return exceeded_payment(&entry).is_none();
     }
     reply.warnings.extend(period_unchanged(operation, state.closed_through()));
-    if let Operation::Close { account } = operation {
-        let rows = state.pendings().rows();
-        reply.is_partial = rows.len() > HOLDS_SCANNED_MAX;
-        if !reply.is_partial {
-            reply.warnings.extend(incoming_holds(account, rows.iter(), true));
-        }
-    }
-    holds.len() == operation.holds_behind().len()
-        && possibly_later_payments(&entry.request, &holds).is_empty()
-        && backdated::date_of(&entry, today).is_none()
+    let is_recorded = reply.written.height <= state.tip().height;
+    holds.len() == operation.holds_behind().len() && (is_recorded || backdated::date_of(&entry, today).is_none())
 }
 
-/// Adds the rest. `booked_ms` is the time of a new write's block, or the present for a dry run. If the write
-/// `is_recorded`, `source` must have its block.
+/// Adds the rest. If the write `is_recorded`, `source` must have its block.
 ///
 /// # Errors
-/// See [`Error`].
-pub fn from_index(
-    reply: &mut ExecutedReply,
-    source: &impl Source,
-    booked_ms: u64,
-    is_recorded: bool,
-) -> Result<(), Error> {
+/// See [`Error`]. The dry run of a backdated sweep or draw is rejected if it is probably a mistake.
+pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day, is_recorded: bool) -> Result<(), Error> {
     let position = (reply.written.height, reply.written.index);
     let is_recalled = reply.entry.is_empty();
     if is_recalled {
         reply.entry = source.entry(Position::new(position.0, position.1))?.1.encode();
     }
     let entry = decode_entry(reply);
-    let mut holds = decode_holds(reply);
+    let holds = decode_holds(reply);
     let mut finder = Finder::new(source);
     let request = &entry.request;
     reply.is_partial = false;
@@ -95,18 +77,10 @@ pub fn from_index(
             && let Some(hold) = finder.hold(id)?
         {
             reply.holds.push(HeldRow { id: id.to_string(), pending: hold.encode() });
-            holds.insert(id.clone(), hold);
         }
     }
-    let booked_ms = if reply.written.duplicate { source.header(position.0)?.time_ms } else { booked_ms };
-    let booked = Day::of(booked_ms);
-    if let Some(date) = backdated::date_of(&entry, || block_day(source, booked_ms)) {
-        reply.warnings.extend(backdated::warnings(source, &entry, date, is_recorded)?);
-    }
-    for payment in possibly_later_payments(request, &holds) {
-        let Some((_, time_ms, paying)) = finder.find(payment)? else { continue };
-        let paid = listed_day(paying, *time_ms, block_day(source, *time_ms));
-        reply.warnings.extend(refund_predates(request.date.unwrap_or(booked), payment, paid));
+    if !is_recorded && let Some(date) = backdated::date_of(&entry, || today) {
+        backdated::check(source, &entry, date)?;
     }
     Ok(())
 }

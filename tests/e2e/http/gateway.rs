@@ -94,7 +94,7 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
         ("POST /v1/transactions", draw(&["a0", "a2"], "a1"), "pay"),
         ("POST /v1/transactions", draw(&["a0"], "world"), "cash"),
         ("POST /v1/transactions", draw(&["a0", "world"], "a1"), ""),
-        ("POST /v1/transactions?dry_run=true", step("draw", json!({ "from": ["a0"], "to": "a1" })), "pay"),
+        ("POST /v1/transactions?dry_run=true", step("sweep", json!({ "from": ["a0"], "to": "a1" })), "pay"),
         ("POST /v1/transactions", step("open", json!({ "account": "step-ROLE" })), "pay cash operate"),
         ("POST /v1/transactions", step("open", json!({ "account": "step-ROLE", "overdraft": "5" })), "operate"),
         ("POST /v1/holds/plain/post", part(), "pay"),

@@ -1,57 +1,8 @@
-//! Query strings, assets, amounts, keys and paths.
-
-use std::collections::BTreeSet;
+//! Assets, amounts, keys and paths.
 
 use serde_json::{Value, json};
 
 use super::{Api, hold, linked, transfer, with};
-
-#[tokio::test]
-async fn every_route_honours_or_refuses_every_field_in_its_query() {
-    let api = Api::with_assets().await;
-    let document = api.get("/openapi.json").json;
-    let parameters = |operation: &Value| -> BTreeSet<String> {
-        let all = operation["parameters"].as_array().into_iter().flatten();
-        all.filter(|each| each["in"] == "query").map(|each| each["name"].as_str().unwrap().to_owned()).collect()
-    };
-    let mut names = BTreeSet::from(["at", "dry_run", "id", "local"].map(String::from));
-    let mut routes = Vec::new();
-    for (path, methods) in document["paths"].as_object().unwrap() {
-        for (method, operation) in methods.as_object().unwrap() {
-            if let Some(schema) = operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str() {
-                let fields = document.pointer(&schema[1..]).unwrap()["properties"].as_object();
-                names.extend(fields.into_iter().flat_map(|fields| fields.keys().cloned()));
-            }
-            names.extend(parameters(operation));
-            let path = path.replace("{account}", "a0").replace("{id}", "x").replace("{height}", "0");
-            routes.push((format!("{} {path}", method.to_uppercase()), parameters(operation)));
-        }
-    }
-    assert!(routes.len() >= 25, "{names:?}");
-    assert!(names.contains("amount"), "{names:?}");
-    assert!(names.contains("limit"), "{names:?}");
-    // Common tags, which cannot change what another route does.
-    names.retain(|name| name != "order" && name != "q");
-    // A release ignored these, so its programs may send them.
-    names.retain(|name| {
-        !["account_type", "final", "follow", "framed", "group", "old", "witnessed"].contains(&name.as_str())
-    });
-    for (route, honoured) in &routes {
-        for name in names.difference(honoured) {
-            let response = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();
-            assert_eq!(response.code(), "bad_request", "{route}?{name}: {}", response.text);
-            assert!(response.text.contains(name), "{route}?{name}: {}", response.text);
-        }
-    }
-
-    api.commit(
-        "/v1/transfers?utm_source=mail&final=1&partial=1&follow=1&old=1&witnessed=1",
-        "paid",
-        &transfer("a0", "a2", "5"),
-    );
-    assert_eq!(api.post("/v1/requests/paid/reverse?amount=1", "refund", &json!({})).status, 400);
-    assert_eq!(api.get("/v1/accounts/a2?_=17").json["balance"], "1000005.00");
-}
 
 #[tokio::test]
 async fn a_stated_asset_is_checked_by_every_write() {
@@ -116,9 +67,6 @@ async fn amounts_and_keys_may_be_spelled_as_libraries_spell_them() {
         api.gateway.ask(&api.token, "POST /v1/transfers", &headers, Some(&body)).unwrap().status
     };
     assert_eq!([twice(["x", "y"]), twice(["x", "\"x\""])], [400, 201]);
-
-    let all = api.commit("/v1/requests/fee-1/reverse", "refund", &json!({ "amount": null }));
-    assert_eq!(all["balances"]["a2"], "1000001.00", "null is the same as absent");
 }
 
 #[tokio::test]

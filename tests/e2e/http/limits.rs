@@ -144,7 +144,7 @@ async fn no_arrangement_of_wallet_steps_evades_a_limit() {
     for (all, wanted) in [
         (vec![draw("100")], "200"),
         (vec![draw("60"), draw("41")], NO),
-        (vec![json!({ "op": "draw", "from": ["a0"], "to": "a1" })], NO),
+        (vec![json!({ "op": "sweep", "from": ["a0"], "to": "a1" })], NO),
         (vec![forced], NO),
         (vec![adjust("small", "101")], NO),
         (vec![adjust("small", "100"), post("small")], "200"),

@@ -1,5 +1,5 @@
-//! Input that looks like something else: dates and Unix times given as heights, `null` for an optional field, cents
-//! given as a number, and the routes that people guess.
+//! Input that looks like something else: dates and Unix times given as heights, `null` for an optional field, and
+//! the routes that people guess.
 
 use serde_json::{Value, json};
 
@@ -14,7 +14,8 @@ fn fill_with_null(document: &Value, schema: &Value, body: &mut Value) {
     for item in body.as_array_mut().into_iter().flatten() {
         fill_with_null(document, &schema["items"], item);
     }
-    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+    // A null amount is refused, because an absent one means everything.
+    for (name, field) in schema["properties"].as_object().into_iter().flatten().filter(|(name, _)| *name != "amount") {
         let value = body.as_object_mut().unwrap().entry(name).or_insert(Value::Null);
         if !value.is_null() {
             fill_with_null(document, field, value);
@@ -119,45 +120,6 @@ async fn no_route_or_command_takes_a_date_or_a_unix_time_for_a_height() {
     }
     let all = api.get("/v1/accounts/a0/statement?to=999999999");
     assert_eq!((all.status, &all.json["closing"]), (200, &api.get("/v1/accounts/a0").json["balance"]));
-}
-
-#[tokio::test]
-async fn json_number_is_warned_of_where_it_could_mean_cents() {
-    let api = Api::start(Plan { assets: &["EUR"], ..Plan::new(1) }).await;
-    let warning = |path: &str, id: &str, body: Value| {
-        let reply = api.post(path, id, &body);
-        assert!(reply.status < 300, "{}", reply.text);
-        reply.json["warnings"][0].as_str().map(str::to_owned)
-    };
-    let number = |mut body: Value| {
-        body["amount"] = json!(12);
-        body
-    };
-    let whole_units = Api::start(Plan::new(1)).await.post("/v1/credits", "in", &number(json!({ "account": "a0" })));
-    assert_eq!((whole_units.status, whole_units.json.get("warnings")), (201, None));
-    assert_eq!(warning("/v1/transfers", "text", transfer("a0", "a1", "12")), None);
-
-    let pay = number(transfer("a0", "a1", ""));
-    for (path, id, body) in [
-        ("/v1/transfers", "paid", pay.clone()),
-        ("/v1/transfers?dry_run=true", "dry", pay.clone()),
-        ("/v1/transfers/linked", "linked", json!({ "transfers": [pay, pay] })),
-        ("/v1/transactions", "steps", steps([op("transfer", transfer("a0", "a1", "7")), op("transfer", pay.clone())])),
-        ("/v1/credits", "in", number(json!({ "account": "a0" }))),
-        ("/v1/debits", "out", number(json!({ "account": "a0" }))),
-        ("/v1/holds", "held", number(hold("a0", "a1", ""))),
-        ("/v1/holds/held/adjust", "adjusted", number(json!({}))),
-        ("/v1/holds/held/post", "captured", number(json!({}))),
-        ("/v1/requests/paid/reverse", "refunded", number(json!({}))),
-    ] {
-        assert!(warning(path, id, body).is_some_and(|text| text.contains("read as 12.00 EUR")), "{path}");
-    }
-    let rows = [super::with(transfer("a0", "a1", "7"), "id", "r0"), super::with(pay, "id", "r1")];
-    for path in ["/v1/transfers/batch?dry_run=true", "/v1/transfers/batch"] {
-        let results = &api.post(path, "unused", &json!({ "transfers": rows })).json["results"];
-        assert!(results[0]["warnings"].is_null(), "{results}");
-        assert!(results[1]["warnings"][0].is_string(), "{results}");
-    }
 }
 
 #[tokio::test]

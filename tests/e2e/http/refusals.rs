@@ -14,6 +14,12 @@ fn blamed(problem: &Value) -> (&str, Option<u64>, Option<&str>) {
     (problem["code"].as_str().unwrap_or_default(), problem["leg"].as_u64(), problem["account"].as_str())
 }
 
+/// `bankctl` and the gateway would not close an account that a hold pays.
+async fn close_despite_holds(api: &Api, name: &str) {
+    let close = request(request_id("close").unwrap(), None, Operation::Close { account: account(name).unwrap() });
+    api.cluster.node(0).within(PATIENCE).write(&close.unwrap()).await.unwrap();
+}
+
 #[tokio::test]
 async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
     let api = Api::with_assets().await;
@@ -22,7 +28,7 @@ async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
         api.commit("/v1/accounts", name, &json!({ "account": name, "asset": "EUR" }));
     }
     api.commit("/v1/holds", "held", &hold("a0", "gone", "1"));
-    ctl.text(&["close", "gone"]).unwrap();
+    close_despite_holds(&api, "gone").await;
     for (second, code, leg, name) in [
         (("b", "typo", "1"), "unknown_account", 1, Some("typo")),
         (("typo", "a0", "1"), "unknown_account", 1, Some("typo")),
@@ -173,7 +179,7 @@ async fn retry_of_a_refused_refund_keeps_its_outcome_and_its_cause_after_a_resta
 
     // A token that sees only the payer of a hold does not learn its payee: by a dry run, a write or a retry.
     api.commit("/v1/holds", "held", &hold("a2", "shop", "1"));
-    api.commit("/v1/accounts/shop/close", "close", &json!({}));
+    close_despite_holds(&api, "shop").await;
     let till = api.add_token("till --role pay --account a2");
     for path in ["/v1/holds/held/post?dry_run=true", "/v1/holds/held/post", "/v1/holds/held/post"] {
         let refused = api.gateway.write(&till, path, "capture", &json!({})).unwrap();

@@ -1,6 +1,8 @@
 //! Transactions: outcomes, refunds of their steps, and rights that no arrangement of steps gets around.
 
-use raftbank_tests::cluster::Plan;
+use raftbank_client::{account, request, request_id};
+use raftbank_ledger::Operation;
+use raftbank_tests::cluster::{PATIENCE, Plan};
 use serde_json::{Value, json};
 
 use super::{Api, hold, linked, op, steps, transfer, with};
@@ -49,10 +51,9 @@ async fn a_capture_with_a_fee_is_atomic_and_refundable_up_to_its_amount() {
     api.commit("/v1/requests/order/reverse", "part-back", &json!({ "amount": "40" }));
     let excess = api.post(path, "excess", &json!({ "step": 0, "amount": "61" }));
     assert_eq!((excess.status, excess.code(), &excess.json["step"]), (422, "exceeds_original", &Value::Null));
-    let rest = api.commit(path, "rest", &json!({ "date": "2020-01-01" }));
+    let rest = api.commit(path, "rest", &json!({}));
     assert_eq!(rest["balances"], json!({ "a0": "1000", "a1": "1000", "a2": "1000" }));
-    assert!(rest["warnings"][0].as_str().unwrap().contains("2020-01-01"), "{rest}");
-    assert_eq!(api.post(path, "rest", &json!({ "date": "2020-01-01" })).status, 200);
+    assert_eq!(api.post(path, "rest", &json!({})).status, 200);
     assert_eq!(api.post(path, "more", &json!({})).code(), "exceeds_original");
 
     api.commit("/v1/transfers/linked", "split", &linked(&[("a0", "a1", "30"), ("a1", "a2", "3")]));
@@ -150,8 +151,14 @@ async fn a_refusal_hides_a_foreign_account_that_the_step_does_not_name() {
     let shop = api.add_token("shop --role pay --account a0");
     api.commit("/v1/accounts", "open", &json!({ "account": "hidden" }));
     api.commit("/v1/holds", "order", &hold("a0", "hidden", "5"));
-    let closed = api.commit("/v1/accounts/hidden/close", "close", &json!({}));
-    assert!(closed["warnings"][0].as_str().unwrap().contains("order"), "{closed}");
+    // The gateway would not close an account that a hold pays.
+    let close = Operation::Close { account: account("hidden").unwrap() };
+    api.cluster
+        .node(0)
+        .within(PATIENCE)
+        .write(&request(request_id("close").unwrap(), None, close).unwrap())
+        .await
+        .unwrap();
     for path in ["/v1/transactions?dry_run=true", PATH] {
         let response = api.gateway.write(&shop, path, "by-id", &steps([post("order")])).unwrap();
         assert_eq!(blame(&response), (422, "account_closed", json!(0), Value::Null));

@@ -42,7 +42,7 @@ async fn a_wallet_is_opened_drawn_on_charged_back_and_streamed() {
     assert_eq!(effects(&api.post("/v1/transactions?dry_run=true", "order", &order).json), drawn);
     assert_eq!(effects(&api.commit(PATH, "order", &order)), drawn);
     assert_eq!(effects(&api.post(PATH, "order", &order).json), drawn);
-    let sweep = steps([json!({ "op": "draw", "from": ["promo"], "to": "a1" })]);
+    let sweep = steps([json!({ "op": "sweep", "from": ["promo"], "to": "a1" })]);
     assert_eq!(effects(&api.commit(PATH, "sweep", &sweep)), json!([]));
 
     api.commit("/v1/holds", "stay", &hold("cash", "a1", "100"));
@@ -53,7 +53,7 @@ async fn a_wallet_is_opened_drawn_on_charged_back_and_streamed() {
         let path = format!("/v1/holds/stay/post?{query}");
         assert_eq!(api.post(&path, "misplaced", &json!({ "amount": "60" })).status, 400, "{query}");
     }
-    assert_eq!(api.post("/v1/holds/stay/post?dry_run=true&final=true", "whole", &json!({})).status, 200);
+    assert_eq!(api.post("/v1/holds/stay/post?dry_run=true", "whole", &json!({})).status, 200);
     api.commit("/v1/holds/stay/post", "night", &part("60"));
     api.commit("/v1/holds/stay/adjust", "longer", &json!({ "amount": "120", "expires_in_s": 9_000 }));
     api.commit("/v1/holds/stay/post", "rest", &part("120"));
@@ -125,7 +125,7 @@ async fn nobody_changes_a_hold_or_an_account_that_they_could_not_otherwise() {
         "payee --role pay --account a1",
         "approver --role approve",
     ]
-    .map(|arguments| api.add_token(arguments));
+    .map(|arguments| api.add_token_without_ids(arguments));
     let mut four_eyes = hold("a0", "a1", "100");
     four_eyes["four_eyes"] = json!(true);
     api.commit("/v1/holds", "card", &hold("a0", "a1", "100"));

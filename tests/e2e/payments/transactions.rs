@@ -148,13 +148,10 @@ fn freezes_and_the_closed_period_refuse_payments_until_they_are_lifted() -> Resu
     assert_eq!(refusal(&ctl, &format!("period close {soon}"))?["error"]["code"], "period_not_past");
     ctl.text(&words("period close 2024-01-31"))?;
     assert_eq!(ctl.text(&["period"])?.trim(), "closed through 2024-01-31");
-    assert_eq!(refusal(&ctl, "refund paid --date 2024-01-31")?["error"]["code"], "period_closed");
+    assert_eq!(refusal(&ctl, "transfer buyer seller 1 --date 2024-01-31")?["error"]["code"], "period_closed");
     ctl.text(&words("period reopen 2024-01-31"))?;
-    let early = ctl.json(&words("refund paid --date 2024-01-31"))?;
-    assert!(early["warnings"][0].as_str().is_some_and(|text| text.contains("before")), "{early}");
-
-    ctl.text(&words("transfer buyer fees 1 --pending 1h --id incoming"))?;
-    assert!(String::from_utf8(ctl.run(&words("close fees"))?.stderr)?.contains("warning: fees has incoming holds"));
+    assert_eq!(ctl.text(&["period"])?.trim(), "closed through 2024-01-30");
+    ctl.text(&words("transfer buyer seller 1 --date 2024-01-31"))?;
     Ok(())
 }
 

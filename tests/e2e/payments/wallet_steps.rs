@@ -47,7 +47,7 @@ impl Bank {
         let mut steps = Vec::new();
         for (name, amount) in accounts {
             steps.push(json!({ "op": "open", "account": name, "asset": "EUR" }));
-            let deposit = json!({ "op": "transfer", "from": "world:EUR", "to": name, "amount": amount });
+            let deposit = json!({ "op": "transfer", "from": "world:EUR", "to": name, "amount": amount.to_string() });
             steps.extend((*amount > 0).then_some(deposit));
         }
         self.transact(&steps.into(), "").map(drop)
@@ -88,7 +88,6 @@ async fn wallets_need_no_read_before_a_write() -> Result<()> {
     sweeps_can_be_rerun(&bank)?;
     holds_change_under_one_id(&bank)?;
     captures_are_refunded_separately(&bank)?;
-    later_captures_are_warned_about(&bank)?;
     forced_payments_are_marked(&bank)?;
     let expected = accounts(&bank.0, &[])?;
     for (program, balances) in programs(&bank.0, &[], END)? {
@@ -126,17 +125,17 @@ fn onboarding_is_atomic(bank: &Bank) -> Result<()> {
 fn invalid_steps_are_named(bank: &Bank) -> Result<()> {
     let nine: Value = (0..9).map(|number| format!("user:{number}")).collect();
     for (step, cause) in [
-        (json!({ "op": "draw", "from": [], "to": "a0" }), "0 sources"),
-        (json!({ "op": "draw", "from": nine, "to": "a1" }), "9 sources"),
-        (json!({ "op": "draw", "from": ["a2", "a2"], "to": "a0" }), "a2 is listed twice"),
-        (json!({ "op": "draw", "from": "world:EUR", "to": "a0" }), "no balance to sweep"),
-        (json!({ "op": "draw", "from": "a2", "to": "a0", "asset": "USD" }), "specifies asset"),
+        (json!({ "op": "sweep", "from": [], "to": "a0" }), "0 sources"),
+        (json!({ "op": "sweep", "from": nine, "to": "a1" }), "9 sources"),
+        (json!({ "op": "sweep", "from": ["a2", "a2"], "to": "a0" }), "a2 is listed twice"),
+        (json!({ "op": "sweep", "from": "world:EUR", "to": "a0" }), "no balance to sweep"),
+        (json!({ "op": "sweep", "from": "a2", "to": "a0", "asset": "USD" }), "specifies asset"),
         (json!({ "op": "post", "hold": "h", "final": false }), "needs an amount"),
         (json!({ "op": "adjust", "hold": "h" }), "an amount, an expiry or both"),
         (json!({ "op": "open", "account": "new" }), "several assets"),
         (json!({ "op": "open", "account": "new", "asset": "GBP" }), "unknown asset"),
     ] {
-        let hold = json!({ "op": "hold", "id": "h", "from": "a0", "to": "a2", "amount": 1, "expires_in_s": 60 });
+        let hold = json!({ "op": "hold", "id": "h", "from": "a0", "to": "a2", "amount": "1", "expires_in_s": 60 });
         let (code, failed) = bank.try_transact(&json!([hold, step]), "")?;
         assert_eq!((code, &failed["step"]), (Some(2), &json!(1)), "{failed}");
         assert_contains(&failed["error"]["message"].to_string(), &[cause]);
@@ -214,7 +213,7 @@ fn holds_change_under_one_id(bank: &Bank) -> Result<()> {
 
     bank.text("transfer card hotel 5 --pending 1h --four-eyes --id approval")?;
     assert_eq!(bank.refused("adjust approval 6")?, "four_eyes_hold");
-    let lower = json!({ "op": "adjust", "hold": "approval", "amount": 1 });
+    let lower = json!({ "op": "adjust", "hold": "approval", "amount": "1" });
     for _ in 0..2 {
         bank.transact(&vec![lower.clone(); 101].into(), "")?;
     }
@@ -237,22 +236,6 @@ fn captures_are_refunded_separately(bank: &Bank) -> Result<()> {
     let reversals = ["second 50.00", "goodwill 45.00", "first-night 15.00"];
     assert_eq!(rows(&bank.json("show stay")?["reversals"], "id amount"), reversals);
     assert_eq!(bank.refused("refund stay")?, "exceeds_original");
-    Ok(())
-}
-
-fn later_captures_are_warned_about(bank: &Bank) -> Result<()> {
-    bank.text("transfer card hotel 100 --pending 1h --id room")?;
-    let steps = json!([
-        { "op": "post", "hold": "room", "amount": 60 },
-        { "op": "hold", "id": "rest", "from": "card", "to": "hotel", "amount": 40, "expires_in_s": 3600 },
-    ]);
-    bank.transact(&steps, "--id both")?;
-    assert_contains(&bank.stderr("refund both --dry-run")?, &["whatever is captured later from the hold rest"]);
-    bank.text("post rest")?;
-    assert_eq!(bank.json("refund both --step 0 --dry-run")?["warnings"], Value::Null);
-    let done = bank.json("refund both")?;
-    assert_eq!(effects(&done), ["hotel card 40.00", "hotel card 60.00"]);
-    assert_contains(&done["warnings"].to_string(), &["40.00 EUR that was captured later", "--step 0"]);
     Ok(())
 }
 
@@ -286,8 +269,8 @@ fn forced_payments_are_marked(bank: &Bank) -> Result<()> {
     }
     assert_contains(&bank.text("show fee")?, &["ada -> fees  15.00 EUR  forced"]);
 
-    assert_eq!(rows(&bank.json("accounts --prefix ad")?["accounts"], "account frozen"), ["ada true"]);
-    assert_contains(&bank.text("accounts --prefix ad")?, &["frozen"]);
+    assert_eq!(rows(&bank.json("accounts --prefix ada")?["accounts"], "account frozen"), ["ada true"]);
+    assert_contains(&bank.text("accounts --prefix ada")?, &["frozen"]);
     assert_contains(&bank.text("-o csv accounts")?, &["closed,frozen\n", "\nada,-35.00,EUR,,,true\n"]);
     assert!(!bank.text("-o csv accounts --prefix fees")?.contains("frozen"));
     Ok(())

@@ -31,7 +31,7 @@ pub struct RefundArgs {
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     payment: String,
     #[command(flatten)]
-    amount: AmountArg,
+    pub amount: AmountArg,
     /// Refund only this step of a transaction or of a linked transfer. The first is 0.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u8, 0, 127>)]
     step: Option<u8>,
@@ -54,8 +54,9 @@ pub async fn run(context: &mut Context, args: RefundArgs) -> Result<(), Failure>
     let amount = args.amount.get();
     let asset = args.asset.asset;
     let memo = args.memo.memo;
-    let step = NewStep::Reverse { request: args.payment, step: args.step, amount, asset, memo, force: args.force };
-    let refund = match submit::build_step(context, &args.write, step, Form::Single).await {
+    let step =
+        NewStep::Reverse { request: args.payment, step: args.step.into(), amount, asset, memo, force: args.force };
+    let refund = match submit::build_step(context, &args.write, args.date, step, Form::Single).await {
         Ok(refund) => refund,
         Err(failure) => return Err(with_hint(context, &payment, failure).await),
     };

@@ -4,14 +4,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_client::bodies::NewTransaction;
-use raftbank_client::{ApiError, when};
+use raftbank_client::{ApiError, Built, Draft, Form, when};
 use raftbank_proofs::{normalize, read_limit};
 
 use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
-use crate::output::note;
 use crate::submit;
 
 /// Room for 128 steps whose memos are all escapes, with generous indentation.
@@ -20,8 +19,8 @@ const FILE_BYTES_MAX: usize = 1 << 20;
 /// `transaction`.
 #[derive(Clone, Debug, Args)]
 #[command(
-    after_help = r#"The file is the body of POST /v1/transactions. Steps count from 0; `op` is transfer, draw, hold, adjust, post, void,
-reverse or open.
+    after_help = r#"The file is the body of POST /v1/transactions. Steps count from 0; `op` is transfer, draw, sweep, hold, adjust, post,
+void, reverse or open.
 
   {"steps": [{"op": "post", "hold": "order-17", "amount": "100.00"},
              {"op": "transfer", "from": "seller", "to": "fees", "amount": "10.00"}],
@@ -52,16 +51,22 @@ pub async fn run(context: &mut Context, mut args: TransactionArgs) -> Result<(),
         return Err(Failure::usage("bad_date", format!("the file's date is {own}, but --date is {flag}")));
     }
     args.write.meta.meta.extend(metadata.0);
-    let prepared = context.with_spinner(context.node.transaction(&steps)).await.map_err(|failed| {
+    let id = args.write.id.given()?;
+    let date = date.or(args.date.date);
+    let mut draft = Draft::new(&steps, Form::Transaction);
+    draft.id = id.as_ref();
+    draft.date = date;
+    let built = context.with_spinner(context.node.build(draft)).await;
+    let operation = built.and_then(Built::into_operation).map_err(|failed| {
         let step = failed.step;
         let mut failure = submit::not_built(ApiError::from(failed));
         failure.culprit.step = step;
         failure
     })?;
-    submit::send(context, args.write, DateArg { date: date.or(args.date.date) }, prepared.operation()).await
+    submit::send(context, args.write, DateArg { date }, operation).await
 }
 
-/// Reads the file in whatever encoding and with whatever line ends an editor has saved it.
+/// Reads the file with whatever line ends an editor has saved it.
 fn parse(path: &Path, bytes: &[u8]) -> Result<NewTransaction, Failure> {
     let name = if files::is_stdin(path) { "standard input".into() } else { path.display().to_string() };
     let invalid = |why: String| {
@@ -77,18 +82,14 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<NewTransaction, Failure> {
     if !text.starts_with('{') {
         return Err(invalid(r#"expected a JSON object, {"steps": [...]}"#.to_owned()));
     }
-    let transaction = serde_json::from_str(text).map_err(|error| {
+    serde_json::from_str(text).map_err(|error| {
         // Indentation was removed, so the column would mislead.
         let why = error.to_string();
         let why = why.strip_suffix(&format!(" column {}", error.column())).unwrap_or(&why);
         let quotes =
             if text.contains(['“', '”']) && error.is_syntax() { "; JSON needs straight quotes" } else { "" };
         invalid(format!("{why}{quotes}"))
-    })?;
-    if !bytes.contains(&0) && str::from_utf8(bytes).is_err() {
-        note(&format!("warning: {name} is not UTF-8: reading it as Windows-1252"));
-    }
-    Ok(transaction)
+    })
 }
 
 #[cfg(test)]
@@ -102,14 +103,13 @@ mod tests {
     #[test]
     fn encodings_and_line_endings_are_accepted() {
         let utf16 = format!("\u{feff}{FILE}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let western = FILE.chars().map(|c| u8::try_from(c).expect("Latin-1")).collect();
         let texts = [
             format!("\u{feff}{FILE}"),
             FILE.replace('\n', "\r\n"),
             FILE.replace("  ", "\u{a0}"),
             format!("{FILE}\u{1a}"),
         ];
-        for bytes in texts.map(String::into_bytes).into_iter().chain([utf16, western]) {
+        for bytes in texts.map(String::into_bytes).into_iter().chain([utf16]) {
             let found = parse(Path::new("f"), &bytes).expect("a transaction");
             assert_eq!((found.steps.len(), found.metadata.0), (1, vec![("to".to_owned(), "Zoë".to_owned())]));
         }

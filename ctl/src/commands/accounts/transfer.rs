@@ -146,7 +146,7 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         );
     }
     let [from, to, amount] = [args.from, args.to, args.amount].map(Option::unwrap_or_default);
-    let amount = Amount(amount);
+    let amount = Amount::Typed(amount);
     let asset = args.asset.asset;
     let memo = args.memo.memo;
     let step = match args.pending {
@@ -164,7 +164,7 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         None => NewStep::Transfer { from, to, amount, asset, memo, force: args.force },
     };
     let write = WriteArgs::new(args.id, args.meta, dry_run);
-    let mut built = submit::build_step(context, &write, step, Form::Single).await?;
+    let mut built = submit::build_step(context, &write, args.date, step, Form::Single).await?;
     // The flag has milliseconds, and a step in JSON only seconds.
     if let ([Step::Hold { timeout_ms, .. }], Some(exact)) = (&mut built.prepared.transaction.steps[..], args.pending) {
         *timeout_ms = exact;

@@ -13,7 +13,6 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
 use crate::submit::{send, send_step};
-use crate::typed::check_amount;
 
 /// `open`.
 #[derive(Clone, Debug, Args)]
@@ -38,7 +37,7 @@ pub struct OpenArgs {
 }
 
 pub async fn open(context: &mut Context, args: OpenArgs) -> Result<(), Failure> {
-    let step = NewStep::Open { account: args.account, asset: args.asset, overdraft: args.overdraft.map(Amount) };
+    let step = NewStep::Open { account: args.account, asset: args.asset, overdraft: args.overdraft.map(Amount::Typed) };
     send_step(context, args.write, DateArg::default(), step, Form::Single).await
 }
 
@@ -65,7 +64,9 @@ pub async fn overdraft(context: &mut Context, args: OverdraftArgs) -> Result<(),
     let account = account(&args.account)?;
     let asset = context.node.asset_of(&account, None).await?;
     let overdraft = money::overdraft(&args.amount, asset)?;
-    check_amount(&args.amount, asset)?;
+    if let Some(doubt) = Amount::Typed(args.amount).doubt(asset) {
+        context.node.refuse_unless_recorded(args.write.id.given()?.as_ref(), doubt).await?;
+    }
     send(context, args.write, DateArg::default(), Operation::Overdraft { account, asset, overdraft }).await
 }
 
@@ -94,7 +95,7 @@ pub async fn annotate(context: &mut Context, args: AnnotateArgs) -> Result<(), F
 /// `close`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-The account must have a zero balance and no funds on hold. Its history is kept, and `open` reopens it.
+The account must have a zero balance and no open holds from or to it. Its history is kept, and `open` reopens it.
 
 Example:
   bankctl close alice")]
@@ -147,7 +148,7 @@ async fn cash(context: &mut Context, args: CashArgs, form: Form, opposite: &str)
     }
     let (from, to) =
         if form == Form::Deposit { (Account::WORLD, account.as_str()) } else { (account.as_str(), Account::WORLD) };
-    let step = NewStep::transfer(from, to, Amount(args.amount), args.asset.asset, args.memo.memo);
+    let step = NewStep::transfer(from, to, Amount::Typed(args.amount), args.asset.asset, args.memo.memo);
     send_step(context, args.write, args.date, step, form).await
 }
 

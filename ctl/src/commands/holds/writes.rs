@@ -25,7 +25,7 @@ pub struct CaptureArgs {
     #[arg(value_name = "HOLD-ID", allow_hyphen_values = true)]
     hold: String,
     #[command(flatten)]
-    amount: AmountArg,
+    pub amount: AmountArg,
     /// Keep the rest held, for further captures.
     #[arg(long, requires = "any_amount")]
     partial: bool,
@@ -64,7 +64,7 @@ pub struct AdjustArgs {
     #[arg(value_name = "HOLD-ID", allow_hyphen_values = true)]
     hold: String,
     #[command(flatten)]
-    amount: AmountArg,
+    pub amount: AmountArg,
     /// Let the hold expire this long from now: 1ms to 366d. Default: unchanged.
     #[arg(long, visible_alias = "pending", value_name = "DURATION", value_parser = hold_timeout)]
     expires_in: Option<u64>,
@@ -78,7 +78,7 @@ pub async fn adjust(context: &mut Context, args: AdjustArgs) -> Result<(), Failu
     let amount = args.amount.get();
     let asset = args.asset.asset;
     let step = NewStep::Adjust { hold: args.hold, amount, asset, expires_in_s: args.expires_in.map(|_| 1) };
-    let mut built = build_step(context, &args.write, step, Form::Single).await?;
+    let mut built = build_step(context, &args.write, DateArg::default(), step, Form::Single).await?;
     // The flag has milliseconds, and a step in JSON only seconds.
     if let [Step::Adjust { timeout_ms, .. }] = &mut built.prepared.transaction.steps[..] {
         *timeout_ms = args.expires_in;

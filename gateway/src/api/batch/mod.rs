@@ -3,26 +3,25 @@
 mod dry_run;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::vec;
 
 use axum::extract::{self, State};
 use axum::response::Response;
-use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult};
+use raftbank_client::api::{FactsQuery, FailKind, Many, WriteResult, codes};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody, null_as_default};
 use raftbank_client::ledger::Request;
-use raftbank_client::{ApiError, Culprit, Facts, Form, STALE_FACTS, Warning, request_id};
+use raftbank_client::{ApiError, Culprit, Facts, Form, Freshness, STALE_FACTS, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Notation, Whole, day};
+use super::input::{Amount, Whole, day};
 use super::json::{self, json};
 use super::query::Mode;
 use super::responses::{DryRunParam, Problems};
-use super::write::Write;
+use super::write::{Write, explain_reuse};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -121,46 +120,35 @@ async fn batch(
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
-    let notation = &body.notation()?;
     if mode.is_dry_run {
-        let results = rehearse(&app, &caller, &rows, notation, mode).await?;
+        let results = rehearse(&app, &caller, &rows).await?;
         Ok(json(&results, Some(permit)))
     } else {
-        let bytes = execute(&app, &caller, &rows, notation, mode).await?;
+        let bytes = execute(&app, &caller, &rows).await?;
         Ok(json::response(bytes, Some(permit)))
     }
 }
 
 /// Returns the results that the batch would have, and records nothing.
-async fn rehearse(
-    app: &App,
-    caller: &Caller,
-    rows: &[Row<'_>],
-    notation: &Notation,
-    mode: Mode,
-) -> Result<Results, Problem> {
+async fn rehearse(app: &App, caller: &Caller, rows: &[Row<'_>]) -> Result<Results, Problem> {
     let mut requests = Vec::new();
-    let by_row = build(app, caller, rows, notation, &mut |request| requests.push(request)).await?;
-    let mut results = Box::pin(dry_run::results(caller, rows, requests)).await?;
-    let mut warnings = BatchWarnings { by_row, mode, misdating: date_warning(caller).await };
-    for (position, result) in results.iter_mut().enumerate() {
-        warnings.attach(position, result);
-    }
+    build(app, caller, rows, &mut |request| requests.push(request)).await?;
+    let results = Box::pin(dry_run::results(caller, rows, requests)).await?;
     Ok(Results { results })
 }
 
 /// Executes the batch, and returns its [`Results`] as JSON.
-async fn execute(
-    app: &App,
-    caller: &Caller,
-    rows: &[Row<'_>],
-    notation: &Notation,
-    mode: Mode,
-) -> Result<Vec<u8>, Problem> {
-    let Encoded { parts, rejections, warnings: by_row } = encode(app, caller, rows, notation).await?;
-    let (replies, misdating) = tokio::join!(send(caller, parts), date_warning(caller));
-    let mut replies = replies?;
-    let mut warnings = BatchWarnings { by_row, mode, misdating };
+async fn execute(app: &App, caller: &Caller, rows: &[Row<'_>]) -> Result<Vec<u8>, Problem> {
+    let Encoded { parts, rejections } = encode(app, caller, rows).await?;
+    let mut replies = send(caller, parts).await?;
+    let sent = rows.iter().zip(&rejections).filter(|(_, rejection)| rejection.is_none());
+    let mut reused = Vec::new();
+    for ((row, _), result) in sent.zip(replies.results.as_slice()) {
+        if result.as_ref().is_err_and(|error| error.code == codes::ID_REUSED) {
+            reused.push(row.id.to_string());
+        }
+    }
+    let reuses = explain_reuse(caller, reused).await;
     // The results are serialised row by row, because a list of them would be three times the size of the JSON.
     let mut bytes = Vec::with_capacity(rows.len() * RESULT_BYTES);
     let mut statuses = Vec::with_capacity(rows.len());
@@ -170,11 +158,15 @@ async fn execute(
             Some(problem) => Err(*problem),
             None => replies.next_outcome(row),
         };
-        let mut result = match outcome {
+        let result = match outcome {
             Ok(written) => RowResult::Done(written),
-            Err(problem) => RowResult::Problem(problem.of(&row.id)),
+            Err(mut problem) => {
+                if let Some(message) = reuses.get(&*row.id).filter(|_| problem.code == codes::ID_REUSED) {
+                    problem.detail.clone_from(message);
+                }
+                RowResult::Problem(problem.of(&row.id))
+            }
         };
-        warnings.attach(position, &mut result);
         if position > 0 {
             bytes.push(b',');
         }
@@ -186,80 +178,44 @@ async fn execute(
     Ok(bytes)
 }
 
-/// The warnings about single rows, and those that every row repeats.
-struct BatchWarnings {
-    by_row: Warnings,
-    mode: Mode,
-    /// From [`date_warning`].
-    misdating: Option<String>,
-}
-
-impl BatchWarnings {
-    fn attach(&mut self, position: usize, result: &mut RowResult) {
-        result.warn(self.by_row.remove(&position).unwrap_or_default());
-        result.warn(self.mode.warning());
-        result.warn(self.misdating.clone());
-    }
-}
-
-/// A node's reply to a batch has no room for warnings. If the calendar cannot be read, the outcomes must still be reported.
-async fn date_warning(caller: &Caller) -> Option<String> {
-    let calendar = caller.client().calendar().await.ok()?;
-    raftbank_frontend::dates::future_date_warning(&calendar, raftbank_os::time::now_ms())
-}
-
 /// Builds and authorizes each row, in order. One read serves all of them.
 async fn build(
     app: &App,
     caller: &Caller,
     rows: &[Row<'_>],
-    notation: &Notation,
     each: &mut (dyn FnMut(Result<Request, Problem>) + Send),
-) -> Result<Warnings, Problem> {
-    let query = |_| {
+) -> Result<(), Problem> {
+    let query = |freshness| {
         let mut query = FactsQuery::default();
         query.accounts = rows.iter().flat_map(|row| [row.from.to_string(), row.to.to_string()]).collect();
+        if freshness == Freshness::Current {
+            query.entries = rows.iter().filter(|row| row.may_be_doubted()).map(|row| row.id.to_string()).collect();
+        }
         query
     };
     let mut left = rows;
-    let mut warnings = Warnings::new();
-    let now_ms = raftbank_os::time::now_ms();
     let resume = |facts: &Facts| {
         while let [row, rest @ ..] = left {
             match row.write(caller, facts) {
                 Err(problem) if problem.code == STALE_FACTS => return Err(problem),
-                Err(problem) => each(Err(problem)),
-                Ok(write) => {
-                    let position = rows.len() - left.len();
-                    let warning = write.whole_amounts.first().and_then(|(_, money)| notation.warning(position, *money));
-                    let far_ahead = Warning::of_value_date(write.request.date, now_ms);
-                    for text in warning.into_iter().chain(far_ahead) {
-                        warnings.entry(position).or_default().push(text);
-                    }
-                    each(Ok(write.request));
-                }
+                write => each(write.map(|write| write.request)),
             }
             left = rest;
         }
         Ok(())
     };
-    app.assets.with_facts(query, resume).await?;
-    Ok(warnings)
+    app.assets.with_facts(query, resume).await
 }
-
-/// By the position of their row.
-type Warnings = BTreeMap<usize, Vec<String>>;
 
 struct Encoded {
     /// The requests for the node.
     parts: Vec<Many>,
     /// For each row, why it is not among them.
     rejections: Vec<Option<Box<Problem>>>,
-    warnings: Warnings,
 }
 
 /// Checks and encodes each row.
-async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: &Notation) -> Result<Encoded, Problem> {
+async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>]) -> Result<Encoded, Problem> {
     let mut parts = vec![Many::default()];
     let mut bytes = Vec::new();
     let mut push = |request: &Request| {
@@ -274,8 +230,8 @@ async fn encode(app: &App, caller: &Caller, rows: &[Row<'_>], notation: &Notatio
     };
     let mut rejections = Vec::with_capacity(rows.len());
     let mut each = |request: Result<Request, Problem>| rejections.push(request.inspect(&mut push).err().map(Box::new));
-    let warnings = build(app, caller, rows, notation, &mut each).await?;
-    Ok(Encoded { parts, rejections, warnings })
+    build(app, caller, rows, &mut each).await?;
+    Ok(Encoded { parts, rejections })
 }
 
 /// What the node has replied for the rows that were sent, in their order.
@@ -323,13 +279,6 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Replies, ApiError> {
 }
 
 impl RowResult {
-    fn warn(&mut self, warnings: impl IntoIterator<Item = String>) {
-        let Self::Done(written) = self else { return };
-        for warning in warnings {
-            written.warnings.get_or_insert_default().push(warning);
-        }
-    }
-
     /// The HTTP status that it would have had alone.
     fn status(&self) -> u16 {
         match self {
@@ -350,6 +299,11 @@ fn missing() -> ApiError {
 }
 
 impl Row<'_> {
+    /// Whether its id may have to be looked up, because only a new transfer is refused as a probable mistake.
+    fn may_be_doubted(&self) -> bool {
+        (self.date.is_some() || matches!(self.amount, Amount::Number(_))) && request_id(&self.id).is_ok()
+    }
+
     fn write<'a>(&self, caller: &'a Caller, facts: &Facts) -> Result<Write<'a>, Problem> {
         let id = request_id(&self.id)?;
         let date = day(self.date.as_deref())?;

@@ -16,7 +16,7 @@ use crate::api::input::{Amount, day};
 use crate::api::write::Write;
 use crate::app::App;
 use crate::problem::Problem;
-use crate::ui::shared::amounts::{check_typed, ungrouped};
+use crate::ui::shared::amounts::ungrouped;
 use crate::ui::shared::error_page::{ErrorPage, problem_alert};
 use crate::ui::shared::form_id::{FormId, fresh_id, id_after};
 use crate::ui::shared::layout::{hidden, page, request, url};
@@ -66,8 +66,7 @@ impl PaymentForm {
         let id = request_id(id)?;
         let date = day(Some(date.trim()).filter(|date| !date.is_empty()))?;
         let [from, to, memo] = [from, to, memo].map(|text| text.trim().to_owned());
-        let typed = ungrouped(amount);
-        let amount = Amount(typed.to_string());
+        let amount = Amount::Typed(ungrouped(amount).into_owned());
         let step = if how == "hold" || how == "eyes" {
             if date.is_some() {
                 let why = "a hold has no value date: its money counts from the day that it is captured";
@@ -88,9 +87,7 @@ impl PaymentForm {
         } else {
             NewStep::transfer(from, to, amount, None, memo)
         };
-        let write = Write::of(&visitor.caller, id, date, &[step], Form::Single).await?;
-        write.asset.map_or(Ok(()), |asset| check_typed(&typed, asset))?;
-        Ok(write)
+        Write::of(&visitor.caller, id, date, &[step], Form::Single).await
     }
 }
 

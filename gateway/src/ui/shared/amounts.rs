@@ -3,9 +3,6 @@
 use std::borrow::Cow;
 
 use raftbank_client::ledger::{Asset, Balance, Money};
-use raftbank_client::money::doubt;
-
-use crate::problem::Problem;
 
 /// The dinar has three.
 const DECIMALS_KEPT_MAX: usize = 3;
@@ -28,14 +25,6 @@ pub fn balance(asset: Asset, units: Balance) -> String {
 /// An account's available amount.
 pub fn available(asset: Asset, limit: Option<Balance>) -> String {
     limit.map_or_else(|| "unlimited".to_owned(), |units| balance(asset, units))
-}
-
-/// Refuses a typed amount such as `3.000`, whose point may separate thousands.
-///
-/// # Errors
-/// `bad_amount`.
-pub fn check_typed(text: &str, asset: Asset) -> Result<(), Problem> {
-    doubt(text, asset).map_or(Ok(()), |why| Err(Problem::usage("bad_amount", why)))
 }
 
 /// An amount with its currency.

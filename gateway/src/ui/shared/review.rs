@@ -1,9 +1,8 @@
 //! The review step before money moves, which shows the result of a dry run.
 
 use maud::{Markup, html};
-use raftbank_client::api::UNSUPPORTED;
 use raftbank_client::ledger::{Account, Entry, Operation, Outcome, RelatedHold};
-use raftbank_client::{AccountAfter, Warning};
+use raftbank_client::{AccountAfter, WriteReport};
 
 use super::activity::parties;
 use super::amounts::{available, balance, money};
@@ -38,18 +37,8 @@ impl Review {
     /// # Errors
     /// The refusal that it would get.
     pub async fn of(visitor: &Visitor, write: &Write<'_>) -> Result<Self, Problem> {
-        let unchecked = || Entry { request: write.request.clone(), outcome: Outcome::Committed };
-        let (entry, balances, mut warnings) = match write.dry_run().await {
-            Ok(report) => {
-                let warnings = report.warnings.into_iter().filter_map(worded).collect();
-                (report.entry.unwrap_or_else(unchecked), report.balances, warnings)
-            }
-            Err(problem) if problem.code == UNSUPPORTED => {
-                let warning = "this node is too old for dry runs, so the outcome was not checked";
-                (unchecked(), Vec::new(), vec![warning.to_owned()])
-            }
-            Err(problem) => return Err(problem),
-        };
+        let WriteReport { entry, balances, mut warnings, .. } = write.dry_run().await?;
+        let entry = entry.unwrap_or_else(|| Entry { request: write.request.clone(), outcome: Outcome::Committed });
         let today = visitor.calendar.today();
         match write.request.date {
             Some(date) if date < today => {
@@ -99,17 +88,6 @@ impl Review {
                 p.faint { "Nothing has been recorded yet." }
             }
         }
-    }
-}
-
-/// A warning in the console's words. One about a capture that is yet to come does not apply, because the confirmation
-/// of a refund states its amounts.
-fn worded(warning: Warning) -> Option<String> {
-    match warning {
-        Warning::LaterCapture(later) => {
-            later.captured.map(|_| format!("{later}. To exclude that capture, choose Edit and enter the amounts"))
-        }
-        Warning::Other(text) => Some(text),
     }
 }
 

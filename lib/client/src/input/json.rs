@@ -3,10 +3,11 @@
 use std::fmt;
 
 use raftbank_api::ApiError;
-use raftbank_ledger::Metadata;
+use raftbank_ledger::{Asset, Metadata};
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
+use crate::input::money;
 use crate::input::names::usage_error;
 
 /// For `deserialize_with` on an optional field that is no `Option`: `null` is the same as an absent field.
@@ -19,10 +20,61 @@ pub fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>
     Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
-/// An amount as it was written: a string, or an integer. A number with a decimal point is refused, because a JSON
-/// parser may have rounded it.
+/// For `deserialize_with` on an optional amount, whose absence means everything. `JSON.stringify` turns `NaN` into `null`,
+/// so `null` does not mean that.
+///
+/// # Errors
+/// The value is neither `null` nor an amount.
+pub fn optional_amount<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Amount>, D::Error> {
+    let amount = Option::deserialize(deserializer)?;
+    let why = "the amount is null; write it as a string, such as \"12.50\", or leave the field out";
+    Ok(Some(amount.unwrap_or_else(|| Amount::Lost(why.to_owned()))))
+}
+
+/// An amount as it was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Amount(pub String);
+pub enum Amount {
+    /// A string from a program.
+    Text(String),
+    /// A JSON integer. A number with a decimal point does not parse, because a JSON library may have rounded it.
+    Number(String),
+    /// What a person has typed.
+    Typed(String),
+    /// The caller seems to have meant an amount, but none arrived. The text says why, and what to write instead.
+    Lost(String),
+}
+
+impl Amount {
+    /// Its digits.
+    pub fn text(&self) -> &str {
+        match self {
+            Self::Text(text) | Self::Number(text) | Self::Typed(text) => text,
+            Self::Lost(_) => "",
+        }
+    }
+
+    /// The refusal of an amount that has two readings in this asset.
+    pub fn doubt(&self, asset: Asset) -> Option<ApiError> {
+        let why = match self {
+            Self::Typed(text) => money::doubt(text, asset)?,
+            // Other payment APIs take cents as integers, so that 1250 means 12.50 there.
+            Self::Number(text) if asset.decimals() > 0 => {
+                let whole = money::read(text, asset).ok()?;
+                let cents = asset.show(text.parse().ok()?);
+                let whole = asset.show(whole.into());
+                format!("the JSON number {text} is ambiguous in {asset}: write the string \"{whole}\" or \"{cents}\"")
+            }
+            _ => return None,
+        };
+        Some(usage_error("bad_amount", why))
+    }
+}
+
+impl From<String> for Amount {
+    fn from(text: String) -> Self {
+        Self::Text(text)
+    }
+}
 
 impl<'de> Deserialize<'de> for Amount {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -35,15 +87,15 @@ impl<'de> Deserialize<'de> for Amount {
             }
 
             fn visit_str<E: Error>(self, text: &str) -> Result<Amount, E> {
-                Ok(Amount(text.to_owned()))
+                Ok(Amount::Text(text.to_owned()))
             }
 
             fn visit_u64<E: Error>(self, number: u64) -> Result<Amount, E> {
-                Ok(Amount(number.to_string()))
+                Ok(Amount::Number(number.to_string()))
             }
 
             fn visit_i64<E: Error>(self, number: i64) -> Result<Amount, E> {
-                Ok(Amount(number.to_string()))
+                Ok(Amount::Number(number.to_string()))
             }
         }
         deserializer.deserialize_any(Written)
@@ -103,8 +155,7 @@ mod schemas {
     impl PartialSchema for Amount {
         fn schema() -> RefOr<Schema> {
             let description = "A decimal string in the asset's precision, such as \"12.50\"; extra trailing zeros are \
-                               accepted. So is a JSON integer, as whole units and not as cents, with a warning if the \
-                               asset has decimals.";
+                               accepted. A JSON integer is accepted only if the asset has no decimals.";
             of(Type::String).pattern(Some(r"^[0-9]+(\.[0-9]+)?$")).description(Some(description)).into()
         }
     }

@@ -1,7 +1,7 @@
 //! Parses decimal amounts. Their precision is that of an asset, which may have to be looked up.
 
 use raftbank_api::ApiError;
-use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, Operation, Pending, RequestId, movements};
+use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, Operation, Pending, movements};
 
 use crate::input::json::Amount;
 use crate::input::names::usage_error;
@@ -147,18 +147,6 @@ impl NodeClient {
         .await
     }
 
-    /// Reads an amount in the asset of a hold.
-    pub async fn amount_held(&self, text: &str, pending: &RequestId) -> Result<Money, ApiError> {
-        check(text)?;
-        read(text, self.asset_held(pending).await?)
-    }
-
-    /// The asset of a hold.
-    pub async fn asset_held(&self, pending: &RequestId) -> Result<Asset, ApiError> {
-        let hold = pending.to_string();
-        self.asset_of_step(NewStep::Adjust { hold, amount: Some(one()), asset: None, expires_in_s: None }).await
-    }
-
     /// The asset in which a step's amount would be read.
     async fn asset_of_step(&self, step: NewStep) -> Result<Asset, ApiError> {
         let built = self.build(Draft { needs_holds: false, ..Draft::new(&[step], Form::Single) }).await;
@@ -168,7 +156,7 @@ impl NodeClient {
 
 /// An amount that is valid in every asset.
 fn one() -> Amount {
-    Amount("1".to_owned())
+    Amount::Text("1".to_owned())
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use super::json::{Amount, NewMetadata, null_as_default};
+use super::json::{Amount, NewMetadata, null_as_default, optional_amount};
 
 /// A transaction: steps that are executed in order, all or none.
 #[derive(Clone, Debug, Deserialize)]
@@ -70,7 +70,9 @@ pub enum NewStep {
     Post {
         /// The hold's id.
         hold: String,
-        /// If absent or `null`: all that is still held.
+        /// If absent: all that is still held.
+        #[serde(default, deserialize_with = "optional_amount")]
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
         amount: Option<Amount>,
         /// The expected asset.
         asset: Option<String>,
@@ -91,8 +93,12 @@ pub enum NewStep {
         /// The id of the payment, or of a hold that was posted.
         request: String,
         /// The step of a transaction or the leg of a linked transfer, from 0. If absent: all of them, the last first.
-        step: Option<u8>,
-        /// If absent or `null`: whatever has not been refunded yet.
+        #[serde(default)]
+        #[cfg_attr(feature = "openapi", schema(value_type = Option<u8>))]
+        step: StepChoice,
+        /// If absent: whatever has not been refunded yet.
+        #[serde(default, deserialize_with = "optional_amount")]
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
         amount: Option<Amount>,
         /// The expected asset.
         asset: Option<String>,
@@ -103,16 +109,28 @@ pub enum NewStep {
         #[serde(default, deserialize_with = "null_as_default")]
         force: bool,
     },
-    /// Pays from several accounts in order, or sweeps them. Needs feature level 3.
+    /// Pays from several accounts in order. Needs feature level 3.
     Draw {
         /// Each gives what it has available. Only the last account may use its overdraft.
         from: Sources,
         /// The account to credit.
         to: String,
-        /// If absent: all that is available without an overdraft, which may be nothing. `null` is refused.
-        #[serde(default, deserialize_with = "not_null")]
-        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        /// The amount.
+        #[serde(default, deserialize_with = "optional_amount")]
+        #[cfg_attr(feature = "openapi", schema(required = true, nullable = false))]
         amount: Option<Amount>,
+        /// The expected asset.
+        asset: Option<String>,
+        /// Free text, up to 256 bytes of UTF-8.
+        #[serde(default, deserialize_with = "null_as_default")]
+        memo: String,
+    },
+    /// Moves all that is available without an overdraft, which may be nothing. Needs feature level 3.
+    Sweep {
+        /// The accounts to empty.
+        from: Sources,
+        /// The account to credit.
+        to: String,
         /// The expected asset.
         asset: Option<String>,
         /// Free text, up to 256 bytes of UTF-8.
@@ -124,6 +142,8 @@ pub enum NewStep {
         /// The hold's id.
         hold: String,
         /// The amount to hold from now on, besides what was already posted.
+        #[serde(default, deserialize_with = "optional_amount")]
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
         amount: Option<Amount>,
         /// The expected asset.
         asset: Option<String>,
@@ -140,6 +160,37 @@ pub enum NewStep {
         #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
         overdraft: Option<Amount>,
     },
+}
+
+/// The field `step` of a refund.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StepChoice {
+    /// It is absent, which selects every step.
+    #[default]
+    All,
+    /// It is `null`, which may be a number that got lost.
+    Null,
+    /// It names one step.
+    One(u8),
+}
+
+impl StepChoice {
+    /// The step, if it names one.
+    pub fn number(self) -> Option<u8> {
+        if let Self::One(number) = self { Some(number) } else { None }
+    }
+}
+
+impl From<Option<u8>> for StepChoice {
+    fn from(number: Option<u8>) -> Self {
+        number.map_or(Self::All, Self::One)
+    }
+}
+
+impl<'de> Deserialize<'de> for StepChoice {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Option::deserialize(deserializer)?.map_or(Self::Null, Self::One))
+    }
 }
 
 /// The sources of a draw, as they were written: one account, or a list.
@@ -202,12 +253,6 @@ mod schemas {
     }
 }
 
-/// A price that the caller forgot to set must not empty a wallet.
-fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Amount>, D::Error> {
-    let amount = Option::deserialize(deserializer)?;
-    amount.map(Some).ok_or_else(|| Error::custom("a draw's amount is null; to sweep, leave the field out"))
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, from_value, json};
@@ -215,19 +260,19 @@ mod tests {
     use super::NewStep;
 
     #[test]
-    fn draw_takes_one_source_or_a_list() {
+    fn sweep_takes_one_source_or_a_list() {
         for (from, expected) in [(json!("a"), &["a"][..]), (json!(["b", "a"]), &["b", "a"])] {
-            let step = from_value(json!({ "op": "draw", "from": from, "to": "c" })).expect("a step");
-            assert!(matches!(step, NewStep::Draw { from, amount: None, .. } if from.0 == expected));
+            let step = from_value(json!({ "op": "sweep", "from": from, "to": "c" })).expect("a step");
+            assert!(matches!(step, NewStep::Sweep { from, .. } if from.0 == expected));
         }
     }
 
     #[test]
     fn misspelled_or_misplaced_fields_are_rejected() {
         let cases: [(Value, &str); 7] = [
-            // Ignoring it would turn the draw into a sweep.
             (json!({ "op": "draw", "from": "a", "to": "b", "amout": "1" }), "unknown field `amout`"),
-            (json!({ "op": "draw", "from": "a", "to": "b", "amount": null }), "amount is null"),
+            // Ignoring it would empty the account.
+            (json!({ "op": "sweep", "from": "a", "to": "b", "amount": "1" }), "unknown field `amount`"),
             (json!({ "op": "draw", "from": 7, "to": "b" }), "an account name or a list"),
             (json!({ "op": "draw", "from": "a", "to": "b", "force": true }), "unknown field `force`"),
             (json!({ "op": "post", "hold": "h", "final": "false" }), "expected a boolean"),

@@ -1,33 +1,17 @@
 //! Stand-ins for the requests that an older node answers with `unsupported`.
 //!
-//! They keep writes and balances working during an upgrade, from several reads where a current node needs one.
+//! They keep balances working during an upgrade, from several reads where a current node needs one.
 
 mod reads;
-mod writes;
 
 use raftbank_api::settings::CalendarReply;
-use raftbank_api::{
-    ACCOUNT_METADATA_KEY, AccountReply, ApiError, NodeReply, NodeRequest, SearchQuery, UNSUPPORTED, codes,
-};
-use raftbank_ledger::{Account, Metadata, Request};
+use raftbank_api::{ACCOUNT_METADATA_KEY, AccountReply, ApiError, NodeReply, NodeRequest, SearchQuery, UNSUPPORTED};
+use raftbank_ledger::{Account, Metadata};
 use tokio::time::Instant;
 
 use crate::read::upgraded::Responses;
 use crate::transport::answer;
 use crate::{NodeClient, account, boxed, request_id, when};
-
-/// A node of 0.3.0 reports a step that it does not know as a malformed request.
-pub(crate) fn explain_rejection(request: &Request, error: ApiError) -> ApiError {
-    if error.code != codes::BAD_REQUEST || request.level() < 3 {
-        return error;
-    }
-    let message = format!(
-        "this node does not support the request, which needs version 0.4.0 and feature level 3: upgrade every member, \
-         then run `bankctl upgrade finalize` ({})",
-        error.message
-    );
-    ApiError::new(error.kind, UNSUPPORTED, message)
-}
 
 /// For a read of something that the chain of an older node cannot have.
 pub(crate) fn or_default<T: Default>(read: Result<T, ApiError>) -> Result<T, ApiError> {

@@ -43,7 +43,10 @@ impl NodeClient {
     pub(super) async fn legacy_details(&self, wanted: &RequestId) -> Result<NodeReply, ApiError> {
         let found = self.look_up(wanted).await?;
         let ids = DetailIds::of(&found.entry, wanted);
-        let holds = self.holds_by_id(ids.holds.iter().collect()).await?;
+        let mut holds = BTreeMap::new();
+        for part in ids.holds.iter().map(ToString::to_string).collect::<Vec<_>>().chunks(raftbank_api::HELD_ROWS_MAX) {
+            holds.extend(self.held_by_id(part.to_vec()).await?.rows);
+        }
         let mut hold = None;
         if let Some((id, pending)) = ids.hold.and_then(|id| holds.get_key_value(id)) {
             let placing = if id == wanted { None } else { Some(self.look_up(id).await?) };

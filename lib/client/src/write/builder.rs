@@ -12,10 +12,11 @@ use raftbank_ledger::{
 };
 use raftbank_query::{Facts, Freshness};
 
+use super::doubts;
 use super::draft::{Built, Draft, Form, Prepared, StepError};
 use crate::input::json::Amount;
 use crate::input::names::usage_error;
-use crate::input::steps::{NewStep, Sources};
+use crate::input::steps::{NewStep, Sources, StepChoice};
 use crate::{account, money, request_id};
 
 /// Only facts that never change go into the steps: the assets of accounts and holds, and recorded requests.
@@ -29,6 +30,8 @@ struct Builder<'a> {
     placed: BTreeMap<RequestId, Asset>,
     /// The assets of the parts that earlier steps refund.
     refunded: BTreeMap<RefundTarget, Vec<Option<Asset>>>,
+    /// The first probable mistake.
+    doubt: Option<StepError>,
     built: Built,
 }
 
@@ -55,15 +58,8 @@ impl Draft<'_> {
         let prepared =
             Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
         let form = self.form;
-        let built = Built {
-            prepared,
-            is_remainder: self.is_remainder(),
-            asset: None,
-            whole_amounts: Vec::new(),
-            form,
-            refund: None,
-            wrong_asset: None,
-        };
+        let built =
+            Built { prepared, is_remainder: self.is_remainder(), asset: None, form, refund: None, objection: None };
         let mut builder = Builder {
             draft: self,
             facts,
@@ -71,6 +67,7 @@ impl Draft<'_> {
             originals: BTreeMap::new(),
             placed: BTreeMap::new(),
             refunded: BTreeMap::new(),
+            doubt: None,
             built,
         };
         for (number, step) in self.steps.iter().enumerate() {
@@ -79,7 +76,7 @@ impl Draft<'_> {
                 Err(error) => {
                     // A transaction reports its first mistake, which may be the wrong asset of an earlier step.
                     if form == Form::Transaction
-                        && let Some(earlier) = builder.built.wrong_asset
+                        && let Some(earlier) = builder.built.objection
                     {
                         return Err(earlier);
                     }
@@ -88,7 +85,18 @@ impl Draft<'_> {
             }
         }
         builder.built.prepared.transaction.originals = builder.originals.into_values().cloned().collect();
-        Ok(builder.built)
+        let mut built = builder.built;
+        let doubt = builder.doubt.or_else(|| doubts::of_steps(&built.prepared.transaction.steps, self.date, facts));
+        if doubt.is_some() && built.objection.is_none() && !self.is_recorded(facts)? {
+            built.objection = doubt;
+        }
+        Ok(built)
+    }
+
+    fn is_recorded(&self, facts: &Facts) -> Result<bool, StepError> {
+        let Some(id) = self.id else { return Ok(false) };
+        facts.require(Freshness::Current).map_err(|error| StepError { step: None, error })?;
+        Ok(facts.entries.contains_key(id))
     }
 }
 
@@ -107,20 +115,36 @@ impl Builder<'_> {
                 Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
             }
             NewStep::Post { hold, amount, asset, memo, is_final } => {
-                self.capture(hold, amount.as_ref(), asset.as_deref(), memo, is_final.unwrap_or(true))?
+                let amount = self.stated(amount.as_ref());
+                self.capture(hold, amount, asset.as_deref(), memo, is_final.unwrap_or(true))?
             }
             NewStep::Void { hold } => self.void(hold)?,
             NewStep::Adjust { hold, amount, asset, expires_in_s } => {
                 let hold = request_id(hold)?;
-                let amount = self.amount_of_hold(&hold, amount.as_ref(), asset.as_deref())?;
+                let amount = self.stated(amount.as_ref());
+                let amount = self.amount_of_hold(&hold, amount, asset.as_deref())?;
                 Step::Adjust { hold, amount, timeout_ms: expires_in_s.map(|seconds| seconds.saturating_mul(1_000)) }
             }
             NewStep::Reverse { request, step, amount, asset, memo, force } => {
-                let target = RefundTarget { payment: request_id(request)?, step: *step };
-                self.refund(target, amount.as_ref(), asset.as_deref(), memo, *force)?
+                let target = RefundTarget { payment: request_id(request)?, step: step.number() };
+                let amount = self.stated(amount.as_ref());
+                let refund = self.refund(target.clone(), amount, asset.as_deref(), memo, *force)?;
+                if *step == StepChoice::Null && self.refunded.get(&target).is_some_and(|parts| parts.len() > 1) {
+                    let why = "the step is null; name one, or leave the field out to refund all of them";
+                    self.note_doubt(usage_error("bad_argument", why));
+                }
+                refund
             }
             NewStep::Draw { from: Sources(from), to, amount, asset, memo } => {
-                self.draw(from, to, amount.as_ref(), asset.as_deref(), memo)?
+                let amount = amount.as_ref().filter(|amount| !matches!(amount, Amount::Lost(_)));
+                if amount.is_none() {
+                    let why = r#"a draw needs an amount; to move all available money, write "op": "sweep""#;
+                    self.note_doubt(usage_error("bad_amount", why));
+                }
+                self.draw(from, to, amount, asset.as_deref(), memo)?
+            }
+            NewStep::Sweep { from: Sources(from), to, asset, memo } => {
+                self.draw(from, to, None, asset.as_deref(), memo)?
             }
             NewStep::Open { account, asset, overdraft } => self.open(account, asset.as_deref(), overdraft.as_ref())?,
         };
@@ -129,6 +153,18 @@ impl Builder<'_> {
             step.check().map_err(|error| usage_error("bad_argument", error))?;
         }
         Ok(step)
+    }
+
+    /// An optional amount. Without a lost one, the step is still built, because it may be the retry of a recorded one.
+    fn stated<'b>(&mut self, amount: Option<&'b Amount>) -> Option<&'b Amount> {
+        let Some(Amount::Lost(why)) = amount else { return amount };
+        self.note_doubt(usage_error("bad_amount", why));
+        None
+    }
+
+    fn note_doubt(&mut self, error: ApiError) {
+        let step = Some(self.built.prepared.transaction.steps.len());
+        self.doubt.get_or_insert(StepError { step, error });
     }
 
     fn capture(
@@ -169,7 +205,7 @@ impl Builder<'_> {
     ) -> Result<Step, ApiError> {
         let RefundTarget { payment, step } = target;
         if let Some(amount) = amount {
-            money::check(&amount.0)?;
+            money::check(amount.text())?;
         }
         let is_plain = step.is_none() && !force;
         if is_plain && self.draft.form == Form::Single {
@@ -208,7 +244,10 @@ impl Builder<'_> {
         let account = account(name)?;
         let asset = self.asset_to_open(&account, code)?;
         let overdraft = match overdraft {
-            Some(limit) => money::overdraft(&limit.0, asset)?,
+            Some(limit) => {
+                self.check_notation(limit, asset);
+                money::overdraft(limit.text(), asset)?
+            }
             None => 0,
         };
         self.built.asset = Some(asset);
@@ -231,7 +270,7 @@ impl Builder<'_> {
             Ok(asset) => asset,
             Err(error) => {
                 // A malformed amount is reported before an unknown account.
-                money::check(&amount.0)?;
+                money::check(amount.text())?;
                 return Err(error);
             }
         };
@@ -250,17 +289,20 @@ impl Builder<'_> {
     fn note_asset(&mut self, asset: Asset, stated: Option<&str>) {
         if let Err(error) = money::check_asset(stated, asset) {
             let step = Some(self.built.prepared.transaction.steps.len());
-            self.built.wrong_asset.get_or_insert(StepError { step, error });
+            self.built.objection.get_or_insert(StepError { step, error });
         }
         self.built.asset = Some(asset);
     }
 
     fn money(&mut self, amount: &Amount, asset: Asset) -> Result<Money, ApiError> {
-        let money = money::read(&amount.0, asset)?;
-        if asset.decimals() > 0 && !amount.0.contains('.') {
-            self.built.whole_amounts.push((self.built.prepared.transaction.steps.len(), money));
+        self.check_notation(amount, asset);
+        money::read(amount.text(), asset)
+    }
+
+    fn check_notation(&mut self, amount: &Amount, asset: Asset) {
+        if let Some(doubt) = amount.doubt(asset) {
+            self.note_doubt(doubt);
         }
-        Ok(money)
     }
 
     fn known(&self, account: &Account) -> Option<Asset> {
@@ -343,7 +385,7 @@ impl Builder<'_> {
     ) -> Result<Option<Money>, ApiError> {
         if !self.draft.needs_holds {
             if let Some(amount) = &amount {
-                money::check(&amount.0)?;
+                money::check(amount.text())?;
             }
             if amount.is_none() && stated.is_none() {
                 return Ok(None);

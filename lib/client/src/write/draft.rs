@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::causes::step_label;
-use raftbank_api::{ASSETS_ASKED_MAX, ApiError, FactsQuery, FactsReply, HeldRow, NodeReply, NodeRequest, UNSUPPORTED};
+use raftbank_api::{ASSETS_ASKED_MAX, ApiError, FactsQuery, FactsReply, HeldRow, NodeReply, NodeRequest};
 use raftbank_ledger::{
-    Asset, Assets, Entry, Leg, Money, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
+    Asset, Assets, Day, Entry, Leg, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
 };
 use raftbank_query::{Facts, Freshness, STALE_FACTS};
 
+use crate::input::json::Amount;
 use crate::input::steps::NewStep;
 use crate::transport::{answer, damaged};
 use crate::{NodeClient, account, boxed, request_id};
@@ -37,8 +38,11 @@ pub struct Draft<'a> {
     pub steps: &'a [NewStep],
     /// The request that they become.
     pub form: Form,
-    /// The id that the request will have, so that a retried refund of the remainder repeats its first attempt.
+    /// The id that the request will have, unless it is generated. A retry is not doubted, and a retried refund of the
+    /// remainder repeats its first attempt.
     pub id: Option<&'a RequestId>,
+    /// The value date that the request will have.
+    pub date: Option<Day>,
     /// A payment between two unknown accounts is an error, even where its amount could be read and the ledger would
     /// record a refusal.
     pub needs_accounts: bool,
@@ -65,14 +69,12 @@ pub struct Built {
     pub is_remainder: bool,
     /// The asset in which the last amount was read.
     pub asset: Option<Asset>,
-    /// The steps whose amount was written without a decimal point although its asset has decimals.
-    #[doc(hidden)]
-    pub whole_amounts: Vec<(usize, Money)>,
     pub(super) form: Form,
     /// The single verb of a refund, which its step alone does not determine.
     pub(super) refund: Option<Operation>,
-    /// Reported last, so that a caller who may not make the write does not learn the asset.
-    pub(super) wrong_asset: Option<StepError>,
+    /// A wrong asset or a probable mistake. It is reported last, so that a caller who may not make the write learns
+    /// nothing from it.
+    pub(super) objection: Option<StepError>,
 }
 
 /// Why a write cannot be built. Nothing was sent.
@@ -101,16 +103,16 @@ impl Prepared {
 impl<'a> Draft<'a> {
     /// A draft without an id.
     pub fn new(steps: &'a [NewStep], form: Form) -> Self {
-        Self { steps, form, id: None, needs_accounts: false, needs_holds: true }
+        Self { steps, form, id: None, date: None, needs_accounts: false, needs_holds: true }
     }
 
     pub(super) fn is_remainder(&self) -> bool {
-        self.form == Form::Single
-            && matches!(self.steps, [NewStep::Reverse { step: None, amount: None, force: false, .. }])
+        let [NewStep::Reverse { step, amount, force: false, .. }] = self.steps else { return false };
+        self.form == Form::Single && step.number().is_none() && matches!(amount, None | Some(Amount::Lost(_)))
     }
 
     /// The read that [`Draft::build`] needs. What a step misspells is left to that step.
-    pub fn query(&self) -> FactsQuery {
+    pub fn query(&self, freshness: Freshness) -> FactsQuery {
         let mut query = FactsQuery::default();
         let mut placed = BTreeSet::new();
         for step in self.steps {
@@ -120,21 +122,21 @@ impl<'a> Draft<'a> {
                     query.accounts.extend([from.clone(), to.clone()]);
                     placed.insert(id);
                 }
-                NewStep::Draw { from, to, .. } => {
+                NewStep::Draw { from, to, .. } | NewStep::Sweep { from, to, .. } => {
                     query.accounts.extend(from.0.iter().take(SOURCES_MAX).chain([to]).cloned())
                 }
                 NewStep::Open { account, .. } => query.accounts.push(account.clone()),
                 NewStep::Post { hold, .. } | NewStep::Void { hold } | NewStep::Adjust { hold, .. } => {
                     query.holds.extend((!placed.contains(hold)).then(|| hold.clone()));
                 }
-                NewStep::Reverse { request, step, .. } => query.payments.push((request.clone(), *step)),
+                NewStep::Reverse { request, step, .. } => query.payments.push((request.clone(), step.number())),
             }
         }
         query.accounts.retain(|name| account(name).is_ok());
         query.holds.retain(|id| request_id(id).is_ok());
         query.payments.retain(|(id, _)| request_id(id).is_ok());
         if let Some(id) = self.id
-            && self.is_remainder()
+            && (self.is_remainder() || freshness == Freshness::Current)
         {
             query.entries.push(id.to_string());
         }
@@ -146,9 +148,9 @@ impl Built {
     /// The operation to send.
     ///
     /// # Errors
-    /// `wrong_asset`.
+    /// `wrong_asset`, or the write is probably a mistake.
     pub fn into_operation(self) -> Result<Operation, StepError> {
-        self.wrong_asset.map_or(Ok(()), Err)?;
+        self.objection.map_or(Ok(()), Err)?;
         let transaction = self.prepared.transaction;
         let leg = |step: &Step| if let Step::Transfer(leg) = step { Some(leg.clone()) } else { None };
         let verb = match (self.form, &transaction.steps[..]) {
@@ -170,31 +172,28 @@ impl Built {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Builds a write with at most one read. Only if that finds something missing does the node catch up and read
-    /// again. The same steps give the same request whenever they are built, so a retry is a duplicate.
+    /// Builds a write with at most one read. Only if that finds something missing or doubtful does the node catch up
+    /// and read again. The same steps give the same request whenever they are built, so a retry is a duplicate.
     ///
     /// # Errors
     /// As [`Draft::build`] and [`Client::ask`](crate::Client::ask).
     pub async fn build(&self, draft: Draft<'_>) -> Result<Built, StepError> {
-        Ok(self.build_with_facts(draft).await?.0)
-    }
-
-    /// [`NodeClient::build`] for a transaction.
-    pub async fn transaction(&self, steps: &[NewStep]) -> Result<Prepared, StepError> {
-        let Built { prepared, wrong_asset, .. } = self.build(Draft::new(steps, Form::Transaction)).await?;
-        wrong_asset.map_or(Ok(prepared), Err)
-    }
-
-    pub(super) async fn build_with_facts(&self, draft: Draft<'_>) -> Result<(Built, Facts), StepError> {
         let mut facts = Facts::default();
         for freshness in [Freshness::Local, Freshness::Current] {
             match draft.build(&facts) {
                 Err(failed) if failed.error.code == STALE_FACTS => {}
-                built => return Ok((built?, facts)),
+                built => return built,
             }
-            facts = self.facts(draft.query(), freshness).await.map_err(|error| StepError { step: None, error })?;
+            let read = self.facts(draft.query(freshness), freshness).await;
+            facts = read.map_err(|error| StepError { step: None, error })?;
         }
-        Ok((draft.build(&facts)?, facts))
+        draft.build(&facts)
+    }
+
+    /// [`NodeClient::build`] for a transaction.
+    pub async fn transaction(&self, steps: &[NewStep]) -> Result<Prepared, StepError> {
+        let Built { prepared, objection, .. } = self.build(Draft::new(steps, Form::Transaction)).await?;
+        objection.map_or(Ok(prepared), Err)
     }
 
     /// Reads what the steps of a write refer to.
@@ -203,25 +202,27 @@ impl NodeClient {
     }
 
     #[boxed(Sync)]
-    async fn read_facts(&self, query: FactsQuery, freshness: Freshness) -> Result<Facts, ApiError> {
+    async fn read_facts(&self, mut query: FactsQuery, freshness: Freshness) -> Result<Facts, ApiError> {
         let height_min = if freshness == Freshness::Current { self.caught_up_height().await? } else { 0 };
-        let mut facts = if query.accounts.len() > ASSETS_ASKED_MAX {
-            // The names of a large batch exceed one frame.
-            self.facts_in_parts(&query).await?
-        } else {
-            match self.ask(NodeRequest::Facts { query: Box::new(query.clone()), height_min }).await {
-                Err(error) if error.code == UNSUPPORTED => self.facts_in_parts(&query).await?,
-                reply => decode_facts(*answer!(reply?, NodeReply::Facts(facts) => facts)?)?,
-            }
-        };
+        let mut facts = Facts::default();
         facts.freshness = freshness;
-        facts.height = facts.height.max(height_min);
-        Ok(facts)
+        // The names and ids of a large batch take several reads.
+        loop {
+            let mut rest = FactsQuery::default();
+            rest.accounts = query.accounts.split_off(query.accounts.len().min(ASSETS_ASKED_MAX));
+            rest.entries = query.entries.split_off(query.entries.len().min(FactsQuery::ENTRIES_MAX));
+            let reply = self.ask(NodeRequest::Facts { query: Box::new(query), height_min }).await?;
+            add_facts(&mut facts, *answer!(reply, NodeReply::Facts(reply) => reply)?)?;
+            if rest == FactsQuery::default() {
+                facts.height = facts.height.max(height_min);
+                return Ok(facts);
+            }
+            query = rest;
+        }
     }
 }
 
-fn decode_facts(reply: FactsReply) -> Result<Facts, ApiError> {
-    let mut facts = Facts::default();
+fn add_facts(facts: &mut Facts, reply: FactsReply) -> Result<(), ApiError> {
     let assets = Assets::decode(&reply.assets).map_err(damaged)?;
     for (name, code) in reply.accounts {
         facts.accounts.extend(Some(account(&name)?).zip(assets.get(&code)));
@@ -232,11 +233,12 @@ fn decode_facts(reply: FactsReply) -> Result<Facts, ApiError> {
     for (id, total) in reply.refunded {
         facts.refunded.insert(request_id(&id)?, Returned::decode(&total).map_err(damaged)?);
     }
-    facts.holds = decode_holds(&reply.holds)?;
+    facts.holds.extend(decode_holds(&reply.holds)?);
     facts.height = reply.height;
     facts.level = reply.level;
     facts.assets = Some(assets);
-    Ok(facts)
+    facts.time_zone = reply.time_zone;
+    Ok(())
 }
 
 pub(super) fn decode_holds(rows: &[HeldRow]) -> Result<BTreeMap<RequestId, Pending>, ApiError> {

@@ -2,6 +2,7 @@
 //! and `duplicate` flag; no ledger rule is repeated here.
 
 mod builder;
+mod doubts;
 mod draft;
 mod dry_run;
 mod pipeline;
@@ -9,12 +10,10 @@ mod refund;
 mod refusal;
 mod report;
 mod send;
-mod warnings;
 
+pub use self::doubts::far_date;
 pub use self::draft::{Built, Draft, Form, Prepared, StepError};
 pub use self::dry_run::DryRun;
 pub use self::pipeline::WriteOptions;
-pub use self::refund::PreparedRefund;
 pub use self::refusal::{Culprit, Decided};
 pub use self::report::{Execution, WriteReport};
-pub use self::warnings::{LaterCapture, Warning};

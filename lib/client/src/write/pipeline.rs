@@ -9,19 +9,20 @@
 //!
 //! The node's one reply has all that is reported, so the balances and effects in it come from one state.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, codes};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_ledger::{Operation, Request, Step};
 
 use super::report::{Execution, WriteReport};
+use super::{doubts, send};
 use crate::transport::answer;
-use crate::{NodeClient, boxed, legacy};
+use crate::{NodeClient, boxed};
 
 /// Options of [`NodeClient::execute`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WriteOptions {
     /// Record nothing, and report what would happen.
     pub is_dry_run: bool,
-    /// The request refunds the remainder of a payment: see [`PreparedRefund::is_remainder`](crate::PreparedRefund).
+    /// The request refunds the remainder of a payment: see [`Built::is_remainder`](crate::Built).
     pub is_remainder: bool,
     /// The id was generated for this call, so the request cannot be a duplicate.
     pub has_generated_id: bool,
@@ -46,18 +47,21 @@ impl NodeClient {
             // Boxed, so that the rare paths do not enlarge the future of every payment.
             Box::pin(self.check_annotation(request)).await?;
         }
+        if doubts::needs_check(request) {
+            self.check_doubts(request, options).await?;
+        }
         match self.exchange(request, options).await {
             Err(error) if options.is_remainder && error.code == codes::ID_REUSED => {
                 self.recall_remainder(request, options, error).await
             }
-            result => result.map_err(|error| legacy::explain_rejection(request, error)),
+            result => result,
         }
     }
 
     #[boxed(Sync)]
     pub(super) async fn exchange(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
         let WriteOptions { is_dry_run, is_remainder, has_generated_id } = options;
-        let bytes = super::send::encode(request);
+        let bytes = send::encode(request);
         let by = String::new();
         let mut retry = self.retry();
         // A dry run is served by one node alone, which must first have seen every acknowledged write.
@@ -67,17 +71,14 @@ impl NodeClient {
         } else {
             NodeRequest::Execute { request: bytes, by, timeout_ms: 0, is_remainder }
         };
-        let mut reply = match self.ask_until_settled(message, &mut retry).await {
-            // The node is older than this message, as during a rolling upgrade.
-            Err(error) if error.code == UNSUPPORTED => {
-                self.legacy_execute(request, options, height_min, &mut retry).await?
-            }
-            reply => answer!(reply?, NodeReply::Executed(reply) => reply)?,
-        };
-        let completed = if reply.is_partial { self.complete_partial(request, &mut reply).await } else { Ok(()) };
+        let reply = self.ask_until_settled(message, &mut retry).await?;
+        let mut reply = answer!(reply, NodeReply::Executed(reply) => reply)?;
+        if reply.is_partial {
+            reply.cause = self.explain(&[&reply.written]).await.remove(0);
+        }
         // Nobody else knows a generated id, so its first execution was an earlier attempt of this very call.
         reply.written.duplicate &= !has_generated_id;
-        let execution = completed.and_then(|()| Execution::decode(request, *reply, is_dry_run));
+        let execution = Execution::decode(request, *reply, is_dry_run);
         execution.map_err(|error| if is_dry_run { error } else { unreadable(request, &error) })
     }
 

@@ -1,17 +1,20 @@
 //! The cause of a refusal, as the node names it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftbank_api::causes::step_label;
-use raftbank_api::{ApiError, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written};
-use raftbank_ledger::{Account, Entry, Operation, Pending, Request};
-use raftbank_query::recorded_cause;
-use tokio::time::{Instant, timeout_at};
+use raftbank_api::{
+    ApiError, FactsQuery, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written,
+};
+use raftbank_ledger::{Account, Entry, Operation, Outcome, Pending};
+use raftbank_query::{Freshness, RecordedEntry, recorded_cause};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::boxed;
 use crate::read::accounts::after;
 use crate::transport::answer;
-use crate::{AccountAfter, NodeClient, request_id};
+use crate::{AccountAfter, NodeClient};
 
 /// The refusal is already known, so its caller waits no longer than this for the explanation.
 const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -100,16 +103,33 @@ impl NodeClient {
         answer!(reply, NodeReply::Explained { causes } => causes)
     }
 
-    /// A remark for people on a refusal with this code, from the node's current state. `None` if there is nothing to
-    /// add, or the node does not respond.
-    pub async fn refusal_detail(&self, operation: &Operation, code: &str) -> Option<String> {
-        let unused = request_id(&format!("dry-run:{}", raftbank_os::time::now().as_nanos())).ok()?;
-        let request = Request::new(unused, operation.clone()).ok()?.encode();
-        let dry_run = NodeRequest::ExecuteDryRun { request, by: String::new(), height_min: 0, is_remainder: false };
-        let NodeReply::Executed(reply) = self.ask(dry_run).await.ok()? else { return None };
-        match &reply.written.outcome {
-            WriteOutcome::Refused { code: now, .. } if now == code => reply.detail,
-            _ => None,
+    /// Better messages for those of these ids that got `id_reused` although their recorded request was refused, so that a
+    /// new id is safe. An id is left out if its request cannot be read in time, or the caller may not know its outcome.
+    pub async fn explain_reuse(
+        &self,
+        ids: Vec<String>,
+        may_know: impl Fn(&RecordedEntry) -> bool,
+    ) -> BTreeMap<String, String> {
+        let mut messages = BTreeMap::new();
+        if ids.is_empty() {
+            return messages;
         }
+        let mut query = FactsQuery::default();
+        query.entries = ids;
+        let read = timeout(EXPLANATION_TIMEOUT, self.facts(query, Freshness::Current)).await;
+        let Ok(Ok(facts)) = read else { return messages };
+        for (id, recorded) in &facts.entries {
+            if let Outcome::Refused(refusal) = recorded.entry.outcome
+                && may_know(recorded)
+            {
+                let message = format!(
+                    "the request id {id} belongs to a different request, which was refused ({}). Neither has moved \
+                     money, so send this one under a new id",
+                    refusal.code()
+                );
+                messages.insert(id.to_string(), message);
+            }
+        }
+        messages
     }
 }

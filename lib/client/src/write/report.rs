@@ -5,7 +5,6 @@ use raftbank_ledger::{Effect, Entry, Request, RequestId};
 
 use super::draft::decode_holds;
 use super::refusal::{self, Culprit};
-use super::warnings::{self, Warning};
 use crate::AccountAfter;
 use crate::read::accounts::after;
 use crate::transport::{damaged, unexpected};
@@ -39,8 +38,8 @@ pub struct WriteReport {
     pub culprit: Culprit,
     /// That account as the request found it, if it lacked the funds for a single payment.
     pub funds: Option<AccountAfter>,
-    /// Probable mistakes in a request that commits.
-    pub warnings: Vec<Warning>,
+    /// Remarks on a request that commits, such as that it changes nothing.
+    pub warnings: Vec<String>,
 }
 
 impl Execution {
@@ -56,7 +55,7 @@ impl Execution {
         } else {
             None
         };
-        let warnings = if is_committed { warnings::collect(request, &holds, warnings) } else { Vec::new() };
+        let warnings = if is_committed { warnings } else { Vec::new() };
         let id = request.id.clone();
         let balances = after(balances)?;
         let (culprit, funds) = refusal::decode(cause);

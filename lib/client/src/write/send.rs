@@ -44,15 +44,11 @@ impl NodeClient {
     /// Like [`NodeClient::write_many`], and also returns the culprit of each recorded refusal, in order.
     pub async fn execute_many(&self, requests: Many) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
         let count = requests.len();
-        let requests = requests.into_bytes();
-        let mut retry = self.retry();
-        let request = NodeRequest::ExecuteMany { requests: requests.clone(), by: String::new(), timeout_ms: 0 };
-        let older = NodeRequest::WriteMany { requests, by: String::new(), timeout_ms: 0 };
-        let (results, causes) = match self.ask_first_supported(vec![request, older], &mut retry).await? {
+        let request = NodeRequest::ExecuteMany { requests: requests.into_bytes(), by: String::new(), timeout_ms: 0 };
+        let (results, causes): (_, Option<Vec<_>>) = match self.ask(request).await? {
             NodeReply::ExecutedMany { results, causes } if results.len() == count => {
                 (results, causes.into_iter().collect())
             }
-            NodeReply::WrittenMany { results } if results.len() == count => (results, None::<Vec<_>>),
             other => return Err(unexpected(&other)),
         };
         let refused = results.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed);

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use raftbank_api::{ASSETS_ASKED_MAX, FactsQuery, FactsReply, FailKind, HeldRow, NodeReply};
 use raftbank_ledger::{
-    Account, Entry, LineKind, Operation, Pending, RelatedHold, Request, RequestId, STEPS_MAX, State, Step, Transaction,
+    Account, Entry, LineKind, Operation, Pending, RelatedHold, Request, RequestId, STEPS_MAX, State, Step,
+    TIME_ZONE_KEY, Transaction,
 };
 
 use super::Facts;
@@ -32,7 +33,7 @@ impl Gathering {
         let FactsQuery { accounts, holds, payments, entries, .. } = query;
         if accounts.len() > ASSETS_ASKED_MAX
             || holds.len() + payments.len() > STEPS_MAX
-            || entries.len() > 2 * STEPS_MAX
+            || entries.len() > FactsQuery::ENTRIES_MAX
         {
             return Err(too_large());
         }
@@ -41,6 +42,7 @@ impl Gathering {
         reply.height = state.tip().height;
         reply.level = state.level();
         reply.assets = state.assets().encode();
+        reply.time_zone = state.value(TIME_ZONE_KEY).map(|name| String::from_utf8_lossy(name).into_owned());
         for name in accounts {
             let account = state.account(&Account::parse(&name)?);
             reply.accounts.extend(account.map(|account| (name, account.asset.to_string())));
@@ -143,6 +145,15 @@ impl Gathering {
         refunded_holds.extend(operations.filter_map(Operation::ended_hold_of_single_verb).cloned());
         for id in refunded_holds {
             facts.holds.extend(finder.hold(&id)?.map(|hold| (id, hold)));
+        }
+        // A hold's money moved on the value date of its capture, which a refund must not precede.
+        for (id, _) in &self.payments {
+            if let Some(capture) = facts.holds.get(id).and_then(|hold| hold.ended_by.clone())
+                && !facts.entries.contains_key(&capture)
+                && let Some((_, time_ms, entry)) = finder.find(&capture)?
+            {
+                facts.add_entry(capture, *time_ms, entry.clone());
+            }
         }
         Ok(facts)
     }

@@ -16,7 +16,7 @@ use crate::api::write::Write;
 use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Role;
-use crate::ui::shared::amounts::{check_typed, grouped, ungrouped};
+use crate::ui::shared::amounts::{grouped, ungrouped};
 use crate::ui::shared::error_page::{ErrorPage, problem_alert};
 use crate::ui::shared::form_id::fresh_id;
 use crate::ui::shared::layout::{page, url};
@@ -47,13 +47,9 @@ impl OpenForm {
         let step = NewStep::Open {
             account: account(self.account.trim())?.to_string(),
             asset: Some(self.asset.clone()).filter(|code| !code.is_empty()),
-            overdraft: (!typed.is_empty()).then(|| Amount(typed.to_string())),
+            overdraft: (!typed.is_empty()).then(|| Amount::Typed(typed.to_string())),
         };
-        let write = Write::of(&visitor.caller, request_id(&self.id)?, None, &[step], Form::Single).await?;
-        if let Operation::Open { asset, .. } = &write.request.operation {
-            check_typed(&typed, *asset)?;
-        }
-        Ok(write)
+        Write::of(&visitor.caller, request_id(&self.id)?, None, &[step], Form::Single).await
     }
 }
 

@@ -22,7 +22,7 @@ use crate::problem::Problem;
 use crate::rights::{Denied, Hold};
 use crate::tokens::Token;
 use crate::ui::shared::activity::parties;
-use crate::ui::shared::amounts::{balance, check_typed, money, ungrouped};
+use crate::ui::shared::amounts::{balance, money, ungrouped};
 use crate::ui::shared::error_page::{ErrorPage, problem_alert};
 use crate::ui::shared::form_id::{FormId, fresh_id};
 use crate::ui::shared::layout::{guard, hidden, metadata, page, request, time, url};
@@ -191,7 +191,9 @@ async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<
 }
 
 fn typed_amount(typed: &str, hold: &Pending) -> Result<Money, Problem> {
-    check_typed(typed, hold.amount.asset)?;
+    if let Some(doubt) = Amount::Typed(typed.to_owned()).doubt(hold.amount.asset) {
+        return Err(doubt.into());
+    }
     Ok(read(typed, hold.amount.asset)?)
 }
 
@@ -237,7 +239,7 @@ async fn end(Submitted(visitor, form): Submitted<EndForm>) -> Result<Redirect, E
 }
 
 fn capture(hold: &RequestId, amount: Option<Money>, keep: bool) -> NewStep {
-    let amount = amount.map(|amount| Amount(plain(amount)));
+    let amount = amount.map(|amount| Amount::Text(plain(amount)));
     NewStep::Post { hold: hold.to_string(), amount, asset: None, memo: String::new(), is_final: keep.then_some(false) }
 }
 

@@ -105,7 +105,7 @@ async fn review(visitor: Visitor, Query(change): Query<PeriodForm>) -> Result<Ma
         ),
     };
     let body = html! { form.card.narrow method="post" action="/period" {
-        @for warning in &tried.warnings { p.says.open role="status" { (warning.to_string()) "." } }
+        @for warning in &tried.warnings { p.says.open role="status" { (warning) "." } }
         @if tried.warnings.is_empty() { p { (effect) } }
         p.faint { "The ledger records this under your token's name." }
         (guard(&visitor))

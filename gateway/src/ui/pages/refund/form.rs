@@ -14,7 +14,7 @@ use crate::api::input::day;
 use crate::api::write::Write;
 use crate::problem::Problem;
 use crate::ui::pages::pay::date_input;
-use crate::ui::shared::amounts::{balance, check_typed, ungrouped};
+use crate::ui::shared::amounts::{balance, ungrouped};
 use crate::ui::shared::layout::{hidden, page, request, text, url};
 use crate::ui::shared::session::Visitor;
 
@@ -97,9 +97,9 @@ impl RefundForm {
         let date = day(Some(self.date.trim()).filter(|date| !date.is_empty()))?;
         let memo = self.memo.trim().to_owned();
         let mut amounts = self.amounts(remainder)?;
-        let refund = |step, amount| NewStep::Reverse {
+        let refund = |step: Option<u8>, amount| NewStep::Reverse {
             request: payment.to_string(),
-            step,
+            step: step.into(),
             amount,
             asset: None,
             memo: memo.clone(),
@@ -130,22 +130,30 @@ impl RefundForm {
         if !["", ALL_LEGS].contains(&self.reviewed.as_str()) {
             let pair = |pair: &str| {
                 let (step, amount) = pair.split_once(':')?;
-                Some((if step.is_empty() { None } else { Some(step.parse().ok()?) }, Amount(amount.to_owned())))
+                Some((if step.is_empty() { None } else { Some(step.parse().ok()?) }, Amount::Text(amount.to_owned())))
             };
             let amounts: Option<_> = self.reviewed.split(',').map(pair).collect();
             return amounts.ok_or_else(|| Problem::usage("bad_form", "the reviewed amounts are malformed"));
         }
-        let read = |text: &str| Some(Amount(ungrouped(text).into_owned())).filter(|amount| !amount.0.is_empty());
+        let read =
+            |text: &str| Some(Amount::Typed(ungrouped(text).into_owned())).filter(|amount| !amount.text().is_empty());
         let step = |(name, text): (&String, &String)| Some((Some(name.strip_prefix(STEP)?.parse().ok()?), read(text)?));
         let amounts: BTreeMap<Option<u8>, Amount> = self.others.iter().filter_map(step).collect();
-        // The error would tell the asset of a foreign step.
-        for step in remainder.steps.iter().filter(|step| step.may_refund) {
-            check_typed(amounts.get(&Some(step.number)).map_or(self.amount.trim(), |amount| &amount.0), step.asset)?;
-        }
         match (self.scope == "steps", amounts.is_empty()) {
             (true, true) => Err(Problem::usage("bad_amount", "enter an amount for at least one movement")),
             (true, false) => Ok(amounts),
             (false, false) => Err(Problem::usage("bad_amount", "to refund everything, clear the individual amounts")),
+            (false, true) if remainder.has_several && remainder.has_later_capture() => Err(Problem::usage(
+                "bad_amount",
+                "a full refund would also return money that a later request captured; enter the amounts",
+            )),
+            // The review shows these amounts, so a capture that commits meanwhile must not add to them.
+            (false, true)
+                if remainder.places_hold && !remainder.has_later_capture() && read(&self.amount).is_none() =>
+            {
+                let left = |step: &RefundableStep| (Some(step.number), Amount::Text(step.asset.show(step.left)));
+                Ok(remainder.offered().map(left).collect())
+            }
             (false, true) => {
                 // The only movement of a transaction can be next to a hold, which would make a bare amount ambiguous.
                 let only = if remainder.is_numbered && !remainder.has_several { remainder.steps.first() } else { None };
@@ -217,7 +225,9 @@ impl RefundForm {
                     (date_input(visitor, &self.date))
                     div.row { @if remainder.has_several {
                         button.main name="scope" value="steps" { "Review" }
-                        @if remainder.may_refund_all { button name="scope" value="all" { "Review a full refund" } }
+                        @if remainder.may_refund_all && !remainder.has_later_capture() {
+                            button name="scope" value="all" { "Review a full refund" }
+                        }
                     } @else { button.main { "Review" } } }
                 } }
             }

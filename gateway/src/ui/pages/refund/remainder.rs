@@ -15,6 +15,8 @@ pub struct Remainder {
     pub may_refund_all: bool,
     /// A refund of a part must name its step or leg.
     pub is_numbered: bool,
+    /// It is a transaction that places a hold.
+    pub places_hold: bool,
 }
 
 /// One step or leg of a payment.
@@ -65,7 +67,13 @@ impl Remainder {
         };
         let has_several = all.len() > 1;
         let may_refund_all = refundable.iter().all(may_refund);
-        Self { steps: visible.map(step).collect(), has_several, may_refund_all, is_numbered }
+        let places_hold = is_numbered && lines.iter().any(|line| line.kind == LineKind::Hold);
+        Self { steps: visible.map(step).collect(), has_several, may_refund_all, is_numbered, places_hold }
+    }
+
+    /// Whether a full refund would return money that a later request has captured.
+    pub fn has_later_capture(&self) -> bool {
+        self.steps.iter().any(|step| step.later_capture_of.is_some() && step.left > 0)
     }
 
     /// The steps that the visitor can refund now.

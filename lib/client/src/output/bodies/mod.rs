@@ -28,8 +28,8 @@ mod totals;
 mod turnover;
 mod written;
 
-pub use crate::input::json::{Amount, NewMetadata, null_as_default};
-pub use crate::input::steps::{NewStep, NewTransaction, Sources};
+pub use crate::input::json::{Amount, NewMetadata, null_as_default, optional_amount};
+pub use crate::input::steps::{NewStep, NewTransaction, Sources, StepChoice};
 pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody, PeriodBody};
 pub use chain::{
     BlockBody, EffectBody, EntryBody, FailureBody, LegBody, LimitBody, OperationBody, OriginalBody, StepBody,

@@ -28,7 +28,7 @@ bodies! {
         dry_run: bool,
         /// What the draws, posts, adjustments, voids and refunds did. Empty for a sweep of nothing.
         effects: Vec<EffectBody>,
-        /// Things that are allowed, but are probably mistakes.
+        /// Remarks for people, such as that the write changes nothing.
         warnings: Vec<String>,
         /// For an attestation: the start of the names of the accounts that were summed.
         prefix: String,
@@ -77,12 +77,6 @@ impl WrittenBody {
         Self { effects: effects.map(|effects| effect_bodies(entry, &effects)), ..self }
     }
 
-    /// Adds warnings, if there are any.
-    #[must_use]
-    pub fn with_warnings(self, warnings: Vec<String>) -> Self {
-        Self { warnings: (!warnings.is_empty()).then_some(warnings), ..self }
-    }
-
     /// Builds the body of a dry run that would commit.
     pub fn of_dry_run(run: &DryRun) -> Self {
         let body = Self::new(run.entry.request.id.as_str(), &run.written, &run.balances).with_effects(&run.entry);
@@ -95,8 +89,8 @@ impl From<&crate::WriteReport> for WrittenBody {
     fn from(report: &crate::WriteReport) -> Self {
         let body = Self::new(report.id.as_str(), &report.written, &report.balances);
         let body = if let Some(entry) = &report.entry { body.with_effects(entry) } else { body };
-        let warnings = report.warnings.iter().map(ToString::to_string).collect();
-        Self { dry_run: report.is_dry_run.then_some(true), ..body.with_warnings(warnings) }
+        let warnings = Some(report.warnings.clone()).filter(|warnings| !warnings.is_empty());
+        Self { dry_run: report.is_dry_run.then_some(true), warnings, ..body }
     }
 }
 
