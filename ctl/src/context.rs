@@ -5,7 +5,8 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_client::api::{When, codes};
+use clap::builder::NonEmptyStringValueParser;
+use raftbank_client::api::{FailKind, When, codes};
 use raftbank_client::{ApiError, Calendar, NodeClient, RelayClient};
 use tokio::time::timeout;
 
@@ -13,8 +14,8 @@ use crate::args::duration;
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
 use crate::local::sockets;
+use crate::moment::{LocalArg, Moment};
 use crate::output::{Format, Out, note, waiting};
-use crate::typed::Moment;
 
 /// The default timeout. It is extended for a cluster with slow timers.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,7 +56,7 @@ pub struct Options {
     pub excel: bool,
 
     /// Act on behalf of this user. Allowed only for root, for the node's own user, and in a development cluster.
-    #[arg(long, global = true, value_name = "NAME")]
+    #[arg(long, global = true, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub by: Option<String>,
 
     /// Request timeout, such as 30s or 500ms. Default: 5s, or longer if the cluster is configured with slow timers.
@@ -192,17 +193,21 @@ impl Context {
         }
     }
 
-    /// The context for a report that ends at `until`, or now, once the node has caught up with the quorum. If it cannot,
-    /// see [`Context::stale`]. A report that ends at a block which the node has needs no quorum.
-    pub async fn caught_up(&self, until: Option<When>) -> Result<Self, ApiError> {
+    /// The context for a report that ends at `until`, or now, once the node has caught up with the quorum. A report that
+    /// ends at a block which the node has needs no quorum, and neither does one with `--local`.
+    pub async fn caught_up(&self, until: Option<When>, LocalArg { local }: LocalArg) -> Result<Self, Failure> {
+        if local {
+            return Ok(self.stale().await?);
+        }
         let is_final = matches!(until, Some(When::Height(height)) if height <= self.node.status().await?.height);
         let ready =
             if is_final { self.node.check_serving().await } else { self.with_spinner(self.node.catch_up()).await };
-        if ready.is_ok() { Ok(self.clone()) } else { self.stale().await }
+        ready.map_err(suggest_local)?;
+        Ok(self.clone())
     }
 
-    /// Performs a short read once the node has tried to catch up, without waiting for an election. Returns the context
-    /// in which to print the result, which marks it as stale if the node could not catch up, and the result.
+    /// Reads about the members, which an operator needs most when there is no quorum. Returns the context in which to
+    /// print the result, which marks it as stale if the node could not catch up, and the result.
     pub async fn look_up<T, E: From<ApiError>>(
         &self,
         read: impl Future<Output = Result<T, E>>,
@@ -214,30 +219,29 @@ impl Context {
     }
 
     /// [`Context::caught_up`] for a report that ends at this moment, and the ledger's calendar.
-    pub async fn for_report(&self, until: Option<&Moment>) -> Result<(Self, Calendar), ApiError> {
-        let context = self.caught_up(until.map(|until| until.in_utc)).await?;
+    pub async fn for_report(&self, until: Option<&Moment>, local: LocalArg) -> Result<(Self, Calendar), Failure> {
+        let context = self.caught_up(until.map(|until| until.in_utc), local).await?;
         let calendar = context.node.calendar().await?;
-        crate::caveats::warn_about_calendar(&calendar);
         Ok((context, calendar))
     }
 
     /// [`Context::for_report`] for past balances, with their point in the chain. Current ones need no preparation.
-    pub async fn for_balances(&self, at: Option<&Moment>) -> Result<(Self, Option<When>), ApiError> {
+    pub async fn for_balances(&self, at: Option<&Moment>, local: LocalArg) -> Result<(Self, Option<When>), Failure> {
         let Some(at) = at else { return Ok((self.clone(), None)) };
-        let (context, calendar) = self.for_report(Some(at)).await?;
-        Ok((context, Some(calendar.until_now(at.on(&calendar)))))
+        let (context, calendar) = self.for_report(Some(at), local).await?;
+        Ok((context, Some(calendar.until_now(at.on(&calendar)?))))
     }
 
-    /// Warns that the node is behind, and returns a context whose JSON results say so.
+    /// Says that no quorum vouches for what follows, and returns a context whose JSON results say so too.
     pub async fn stale(&self) -> Result<Self, ApiError> {
         let status = self.node.status().await?;
         let cause = match self.node.check_serving().await {
             Err(error) if [codes::FORKED, codes::FENCED].contains(&error.code.as_str()) => {
                 format!("{} is {}, so its blocks may not be the ledger's", status.node, error.code)
             }
-            _ => format!("{} is at block {} and cannot catch up with a quorum", status.node, status.height),
+            _ => format!("{} is at block {}", status.node, status.height),
         };
-        note(&format!("warning: possibly stale, and recent payments may be missing: {cause}"));
+        note(&format!("possibly stale, and recent payments may be missing: {cause}"));
         let mut context = self.clone();
         context.out.stale = true;
         Ok(context)
@@ -259,6 +263,13 @@ impl Context {
             }
         }
     }
+}
+
+/// The failure of a read that has the option `--local`.
+pub fn suggest_local(error: ApiError) -> Failure {
+    let could_answer = error.kind == FailKind::NotExecuted && error.code != codes::UNREACHABLE;
+    let failure = Failure::from(error);
+    if could_answer { failure.then("use --local to read this node's possibly stale state") } else { failure }
 }
 
 /// Returns the colon-separated socket paths in an environment variable.

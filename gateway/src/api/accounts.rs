@@ -10,8 +10,7 @@ use raftbank_client::api::{AccountQuery, When};
 use raftbank_client::bodies::{
     AccountBody, AccountsBody, Amount, BalanceBody, BalanceThenBody, NewMetadata, NewStep, PostingBody,
 };
-use raftbank_client::ledger::Account;
-use raftbank_client::{AccountPage, Form, ScanAt, TrialBalance, account};
+use raftbank_client::{AccountPage, Form, ReportPrefix, ScanAt, TrialBalance, account, prefix};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -74,9 +73,9 @@ struct Accounts {
     /// Page size. Default: 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
-    /// Return only accounts whose names start with this.
+    /// Return only these accounts: `sales` covers `sales:eu`, and `sales*` also `salestax`.
     prefix: Option<String>,
-    /// Return the balances as they were then: a value date such as `2026-11-30`, a time, or a block height.
+    /// Return the balances as they were then: a value date such as `2026-11-30`, a time, or a height (`block:120`).
     at: Option<String>,
 }
 
@@ -117,7 +116,7 @@ enum Order {
 #[utoipa::path(post, path = "/v1/accounts", tag = "accounts", request_body = NewAccount, params(WriteParams),
     responses(Writes))]
 async fn open(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
-    let step = NewStep::Open { account: body.account, asset: body.asset, overdraft: body.overdraft.map(Amount) };
+    let step = NewStep::Open { account: body.account, asset: body.asset, overdraft: body.overdraft.map(Amount::from) };
     Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(body.metadata)?.run(mode).await
 }
 
@@ -136,17 +135,12 @@ async fn list(
     let limit = u32::try_from(limit).unwrap_or(u32::MAX);
     let rights = &caller.token.rights;
     let at = past_moment(&caller, query.at.as_deref()).await?;
-    let prefix = query.prefix.filter(|prefix| !prefix.is_empty());
-    let prefix = prefix.as_deref().map(account).transpose()?;
-    let query = AccountQuery {
-        after,
-        limit,
-        patterns: Vec::from_iter(prefix.as_ref().map(|prefix| format!("{prefix}*"))),
-        ..AccountQuery::default()
-    };
+    let prefix = query.prefix.as_deref().map(prefix).transpose()?;
+    let patterns = prefix.as_ref().map(ReportPrefix::patterns).unwrap_or_default();
+    let query = AccountQuery { after, limit, patterns, ..AccountQuery::default() };
     let AccountPage { height, rows, more, sums, frozen } = match at {
         None => app.accounts(query, rights).await?,
-        Some(at) => accounts_at(&caller, &query, prefix.as_ref().map_or("", Account::as_str), at).await?,
+        Some(at) => accounts_at(&caller, &query, &prefix.unwrap_or_default(), at).await?,
     };
     let next = if more > 0 { rows.last().map(|(name, _)| name.to_string()) } else { None };
     let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
@@ -159,7 +153,12 @@ async fn list(
 }
 
 /// One page of the trial balance at a point in the past.
-async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: When) -> Result<AccountPage, Problem> {
+async fn accounts_at(
+    caller: &Caller,
+    query: &AccountQuery,
+    prefix: &ReportPrefix,
+    at: When,
+) -> Result<AccountPage, Problem> {
     let client = caller.client();
     let _permit = caller.long_read().await?;
     client.catch_up().await?;
@@ -170,7 +169,7 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
         |_, _| {},
         |row| {
             let name = row.account.as_str();
-            if name > query.after.as_str() && name.starts_with(prefix) && caller.token.rights.sees(&row.account) {
+            if name > query.after.as_str() && prefix.matches(&row.account) && caller.token.rights.sees(&row.account) {
                 if rows.len() < query.limit as usize { rows.push((row.account, row.state)) } else { more += 1 }
             }
         },
@@ -183,13 +182,13 @@ async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: Wh
 ///
 /// The read is linearizable: it reflects every write acknowledged before the request.
 ///
-/// With `?at=` and a value date such as `2026-11-30`, a time or a block height, the response is a `BalanceThenBody`:
+/// With `?at=` and a value date such as `2026-11-30`, a time or a height, the response is a `BalanceThenBody`:
 /// the balance as it was then, without `held`, `available`, `pending` and `local`.
 // OpenAPI cannot make the schema depend on `at`, and a union would break released clients.
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."),
         ("at" = Option<String>, Query, nullable = false,
-            description = "Return the balance as it was then: a value date such as `2026-11-30`, a time, or a block height.")),
+            description = "Return the balance as it was then: a value date such as `2026-11-30`, a time, or a height (`block:120`).")),
     responses((status = 200, description = "The current balance.", body = BalanceBody), Lookups))]
 async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<Response, Problem> {
     let account = account(&name)?;
@@ -199,7 +198,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     let Some(at) = past_moment(&caller, at.as_deref()).await? else {
         let mut body = BalanceBody::from(&client.account_details(&account, false).await.map_err(lookup)?);
         // An account's metadata comes from control requests.
-        if caller.token.rights.is_confined() {
+        if !caller.token.rights.sees_all() {
             body.metadata = None;
         }
         return Ok(json(&body, None));

@@ -21,7 +21,6 @@ use super::input::{Checked, Segment};
 use super::json::json;
 use super::lookup::{shown_now, visible_lines};
 use super::paging::limit;
-use super::query::NoQuery;
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
@@ -102,7 +101,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
 #[utoipa::path(get, path = "/v1/blocks/{height}", tag = "chain",
     params(("height" = u64, Path, description = "Block height; the genesis block is 0.")),
     responses((status = 200, description = "The block and its requests.", body = BlockBody), Lookups))]
-async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
+async fn block(caller: Caller, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
     caller.see_all()?;
     let permit = caller.large()?;
     let client = caller.client();
@@ -124,15 +123,11 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 /// Get a request.
 ///
 /// Returns its outcome, any refunds of it, and the current state of its hold. `payment` has its amount, state and
-/// refunds. A `spend` token gets only its own steps and legs, and neither author nor metadata of a control request.
+/// refunds. A token that is restricted to accounts gets only the steps and legs that touch them, and neither author nor
+/// metadata of a control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The request and its outcome.", body = RequestSchema), Lookups))]
-async fn request(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    _: NoQuery,
-    Segment(id): Segment,
-) -> Result<Response, Problem> {
+async fn request(State(app): State<Arc<App>>, caller: Caller, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress, freshness) = shown_now(&app, &caller, &id).await?;
     let client = caller.client();
     let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
@@ -197,15 +192,11 @@ impl ToSchema for RequestSchema {
 /// List assets.
 #[utoipa::path(get, path = "/v1/assets", tag = "accounts",
     responses((status = 200, description = "The assets; empty if the ledger has none.", body = AssetsBody), Problems))]
-async fn assets(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    _: NoQuery,
-) -> Result<Json<MaybeStale<AssetsBody>>, Problem> {
-    let freshness = app.try_catch_up().await;
-    let (assets, _) = caller.client().assets(&[]).await?;
-    let body = AssetsBody::from(&assets);
-    Ok(Json(MaybeStale { body, stale: freshness.is_stale() }))
+async fn assets(caller: Caller) -> Result<Json<AssetsBody>, Problem> {
+    let client = caller.client();
+    client.catch_up().await?;
+    let (assets, _) = client.assets(&[]).await?;
+    Ok(Json(AssetsBody::from(&assets)))
 }
 
 /// Get the cluster status.
@@ -213,6 +204,6 @@ async fn assets(
 /// Reports the responding node and its view of the other members.
 #[utoipa::path(get, path = "/v1/status", tag = "chain",
     responses((status = 200, description = "The status, with any problems in `findings`.", body = StatusBody), Problems))]
-async fn status(State(app): State<Arc<App>>, _caller: Caller, _: NoQuery) -> Result<Json<StatusBody>, Problem> {
+async fn status(State(app): State<Arc<App>>, _caller: Caller) -> Result<Json<StatusBody>, Problem> {
     Ok(Json(StatusBody::from(&app.client.status().await?)))
 }

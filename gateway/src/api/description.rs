@@ -39,9 +39,8 @@ const STALE: &str = "Present and true if no quorum has confirmed this answer, so
              write carries an idempotency key that you choose and store. A key executes at most once and \
              never expires. Amounts are decimal strings, such as \"12.50\".\n\nThe response header `Raftbank-Cluster` \
              has the id of the cluster. Send it back with each request, and a gateway of another cluster responds with \
-             503 `other_cluster` instead of executing the request.\n\nIn a report's `at`, `from` and `to`, a bare number \
-             is a block height. If the number reads as a date, such as `2026`, the response has the header \
-             `Raftbank-Warning`, and a JSON report also has `warnings`."
+             503 `other_cluster` instead of executing the request.\n\nIn a report's `at`, `from` and `to`, a block \
+             height is written `block:120`. A bare number is a height too, unless it reads as a date, such as `2026`."
     ),
     components(schemas(Problem, WrittenBody, OriginalBody, BalanceThenBody)),
     modifiers(&Security),
@@ -113,7 +112,7 @@ pub fn document(description: &OpenApi) -> String {
     schemas["HoldBody"]["properties"]["metadata"] =
         json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": HOLD_METADATA });
     schemas["HeldBody"]["properties"]["not_by"] = schemas["HoldBody"]["properties"]["not_by"].clone();
-    for object in ["/AssetsBody", "/KeysBody", "/RequestBody/allOf/1"] {
+    for object in ["/KeysBody", "/RequestBody/allOf/1"] {
         let object = schemas.pointer_mut(object).expect("the schema exists");
         object["properties"]["stale"] = json!({ "type": "boolean", "description": STALE });
     }

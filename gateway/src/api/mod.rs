@@ -12,7 +12,6 @@ mod description;
 mod events;
 pub mod export;
 mod generators;
-pub mod height_warning;
 pub mod holds;
 pub(crate) mod input;
 mod json;

@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use raftbank_client::bodies::{BalanceProofBody, CheckpointBody, KeysBody};
-use raftbank_client::{account, keys_of};
+use raftbank_client::{account, keys_of, when};
 use raftbank_proofs::{Checkpoint, ConsistencyProof};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -16,7 +16,7 @@ use utoipa_axum::routes;
 
 use super::chain::reach;
 use super::input::{Checked, Segment};
-use super::query::{NoQuery, flag, only};
+use super::query::{flag, only};
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
@@ -75,8 +75,7 @@ impl<S: Send + Sync> FromRequestParts<S> for ProofAt {
 /// Get a balance proof.
 ///
 /// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys. At a
-/// height whose state is not fully blinded, a `spend` token gets 403, and with `at` so does any token that is
-/// restricted to accounts.
+/// height whose state is not fully blinded, a token that is restricted to accounts gets 403.
 #[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), ProofAt),
     responses((status = 200, description = "The proof.", body = BalanceProofBody), Lookups))]
@@ -94,7 +93,7 @@ async fn proof(
 /// # Errors
 /// It is not a number.
 pub fn proof_height(at: &str) -> Result<u64, Problem> {
-    at.parse().map_err(|_| Problem::usage("bad_request", format!("at must be a block height, but is {at:?}")))
+    when::height(at).ok_or_else(|| Problem::usage("bad_request", format!("at must be a block height, but is {at:?}")))
 }
 
 /// Issues a balance proof that discloses nothing that is hidden from the caller.
@@ -116,7 +115,7 @@ pub async fn balance_proof(
     if let Some(height) = at {
         reach(&client, height).await?;
         let block = client.block_prefix(height).await.map_err(|error| Problem::from(error).of_lookup())?;
-        if !rights.sees_all() && !rights.covers_all() {
+        if !rights.sees_all() {
             caller.see_blinded(&block)?;
         }
     }
@@ -126,7 +125,7 @@ pub async fn balance_proof(
         (true, None) => Some(witnessed_checkpoint(app, client.newest_height().await?).await?.checkpoint),
     };
     let proof = client.balance_proof(account, at, checkpoint, |_, _| {}).await?;
-    if at.is_none() && rights.is_confined() {
+    if at.is_none() && !rights.sees_all() {
         caller.see_blinded(&client.block_prefix(proof.header.height).await?)?;
     }
     Ok(BalanceProofBody::from(&proof))
@@ -135,7 +134,7 @@ pub async fn balance_proof(
 /// Get the latest checkpoint.
 ///
 /// A checkpoint is a head of the chain signed by a quorum. Store one periodically to prove later that history was not
-/// rewritten. With `witnessed`, it is also `stale` if too few witnesses have cosigned the newest blocks.
+/// rewritten. It covers every write that was acknowledged before the request.
 #[utoipa::path(get, path = "/v1/checkpoint", tag = "proofs", params(Anchor),
     responses((status = 200, description = "The checkpoint.", body = CheckpointBody), Problems))]
 async fn checkpoint(
@@ -143,8 +142,8 @@ async fn checkpoint(
     caller: Caller,
     anchor: Anchor,
 ) -> Result<Json<CheckpointBody>, Problem> {
-    let (checkpoint, is_current) = newest_checkpoint(&app, &caller, anchor.witnessed, 0).await?;
-    Ok(Json(CheckpointBody { stale: (!is_current).then_some(true), ..CheckpointBody::from(&checkpoint) }))
+    let checkpoint = newest_checkpoint(&app, &caller, anchor.witnessed, 0).await?;
+    Ok(Json(CheckpointBody::from(&checkpoint)))
 }
 
 /// The parameters of a consistency proof.
@@ -170,15 +169,13 @@ pub struct ConsistencyBody {
     pub root: String,
     /// The proof in its file format, which includes the newer checkpoint.
     pub proof: String,
-    /// Present if newer blocks may exist.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stale: Option<bool>,
 }
 
 /// Get a consistency proof.
 ///
 /// Proves that the latest checkpoint extends one that you have stored. Verify it against that checkpoint: the gateway
-/// knows only its size. A `spend` token gets 403 if the blocks that follow the older checkpoint are not blinded.
+/// knows only its size. A token that is restricted to accounts gets 403 if the blocks that follow the older checkpoint
+/// are not blinded.
 #[utoipa::path(get, path = "/v1/consistency", tag = "proofs", params(Since),
     responses((status = 200, description = "The proof.", body = ConsistencyBody), Lookups))]
 async fn consistency(
@@ -198,19 +195,18 @@ async fn consistency(
         );
         return Err(Problem::new(StatusCode::NOT_FOUND, "unknown_block", why));
     }
-    let (new, is_current) = newest_checkpoint(&app, &caller, witnessed == Some(true), old).await?;
+    let new = newest_checkpoint(&app, &caller, witnessed == Some(true), old).await?;
     let size = new.head.size;
     let root = new.head.root.to_string();
     let mut proof = ConsistencyProof { old_size: old, hashes: Vec::new(), new };
     if old < size {
         reach(&client, size - 1).await?;
-        if caller.token.rights.is_confined() {
+        if !caller.token.rights.sees_all() {
             caller.see_block_hashes(&client.block_prefix(old).await?)?;
         }
         proof.hashes = client.consistency(old, size).await?;
     }
-    let stale = (!is_current).then_some(true);
-    Ok(Json(ConsistencyBody { old_size: old, size, root, proof: proof.to_string(), stale }))
+    Ok(Json(ConsistencyBody { old_size: old, size, root, proof: proof.to_string() }))
 }
 
 /// The response of `/v1/keys`. `description` adds `history` to the schema of `KeysBody`.
@@ -227,11 +223,7 @@ struct KeysWithHistory {
 /// only today's voters. Store `history`, which also verifies the proofs from before a change of voters.
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
     responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
-async fn keys(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    _: NoQuery,
-) -> Result<Json<MaybeStale<KeysWithHistory>>, Problem> {
+async fn keys(State(app): State<Arc<App>>, caller: Caller) -> Result<Json<MaybeStale<KeysWithHistory>>, Problem> {
     let freshness = app.try_catch_up().await;
     let status = caller.client().status().await?;
     let current = KeysBody::from(&keys_of(&status)?);
@@ -248,22 +240,11 @@ pub(super) async fn witnessed_checkpoint(app: &App, height: u64) -> Result<Witne
     Ok(witnessed)
 }
 
-/// A checkpoint of at least `size_min` blocks, and whether it covers every write acknowledged before the call.
-async fn newest_checkpoint(
-    app: &App,
-    caller: &Caller,
-    witnessed: bool,
-    size_min: u64,
-) -> Result<(Checkpoint, bool), Problem> {
+/// A checkpoint of at least `size_min` blocks that covers every write acknowledged before the call.
+async fn newest_checkpoint(app: &App, caller: &Caller, witnessed: bool, size_min: u64) -> Result<Checkpoint, Problem> {
     if !witnessed {
         return Ok(caller.client().current_checkpoint(size_min).await?);
     }
-    let height = caller.client().newest_height().await.ok();
-    match app.witnesses.covering(height.unwrap_or(0).max(size_min.saturating_sub(1))).await {
-        Ok(witnessed) => Ok((witnessed.checkpoint, height.is_some())),
-        Err(problem) => {
-            let older = app.witnesses.newest().filter(|older| older.head.size >= size_min);
-            older.map(|older| (older, false)).ok_or(problem)
-        }
-    }
+    let height = caller.client().newest_height().await?;
+    Ok(app.witnesses.covering(height.max(size_min.saturating_sub(1))).await?.checkpoint)
 }

@@ -25,7 +25,7 @@ use crate::problem::Problem;
 use crate::tokens::Token;
 
 const ROWS: usize = 50;
-/// Pages of candidates that one call filters for a `spend` token: about what a node examines in one call.
+/// Pages of candidates that one call filters for a restricted token: about what a node examines in one call.
 const CONFINED_PAGES: usize = 5;
 
 /// The route of the search.
@@ -47,12 +47,12 @@ struct Criteria {
     amount: Option<String>,
     /// The request's author: the name of a token.
     by: Option<String>,
-    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a block height.
+    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a height (`block:120`).
     from: Option<String>,
     /// End of the period, in the same formats.
     to: Option<String>,
     /// `KEY:VALUE`, a pair of the request's metadata. A capture, void or refund also matches the pairs of its hold or
-    /// payment. Repeatable. Served by an index.
+    /// payment, unless it has its own value for that key. Repeatable. Served by an index.
     meta: Option<Vec<String>>,
     /// Page size. Default: 50.
     #[param(minimum = 1, maximum = 1000)]
@@ -77,8 +77,8 @@ pub struct SearchResults {
 /// A request that a search has found.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct SearchHit {
-    /// The request. Its `date` is its value date or, if it moved no money, its block's day. If some of its steps or
-    /// legs concern only other tokens' accounts, a `spend` token gets its own, and other tokens get none.
+    /// The request. Its `date` is its value date or, if it moved no money, its block's day. A token that is
+    /// restricted to accounts gets only the steps and legs that touch them.
     #[serde(flatten)]
     pub entry: EntryBody,
     /// Height of its block.
@@ -131,16 +131,12 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
         return Ok(client.search(query).await?);
     }
     let wanted = query.limit.max(1) as usize;
-    // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
-    let limit = if query.account.is_some() && !rights.is_confined() { query.limit } else { SEARCH_ROWS_MAX };
-    let mut node_query = SearchQuery { limit, ..query.clone() };
-    let mut pages_left = 1;
-    if rights.is_confined() {
-        // The node's cursor also shows where its work ran out, so it gets none of the criteria that could be guesses.
-        let text = if query.account.is_some() { "" } else { rights.common_prefix() }.to_owned();
-        node_query = SearchQuery { text, amount: None, author: None, metadata: Vec::new(), ..node_query };
-        pages_left = CONFINED_PAGES;
-    }
+    // The node's cursor shows where its work ran out, and so would confirm a guess about a foreign request. The node
+    // therefore gets neither the caller's limit nor the criteria that could be guesses.
+    let text = if query.account.is_some() { "" } else { rights.common_prefix() }.to_owned();
+    let mut node_query =
+        SearchQuery { text, amount: None, author: None, metadata: Vec::new(), limit: SEARCH_ROWS_MAX, ..query.clone() };
+    let mut pages_left = CONFINED_PAGES;
     let mut rows = Vec::new();
     let mut end = loop {
         let mut page = client.search(node_query.clone()).await?;
@@ -163,9 +159,7 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
 }
 
 impl Criteria {
-    fn of(mut pairs: Vec<(String, String)>) -> Result<Self, Problem> {
-        // A form sends its blank fields too.
-        pairs.retain(|(_, value)| !value.is_empty());
+    fn of(pairs: Vec<(String, String)>) -> Result<Self, Problem> {
         let (criteria, meta) = with_repeated(pairs, "meta")?;
         Ok(Self { meta: Some(meta), ..criteria })
     }
@@ -199,19 +193,9 @@ impl SearchHit {
         let mut body = EntryBody::from(entry);
         let date = listed_day(entry, *time_ms, calendar.day_of(*time_ms));
         body.operation.date = Some(date.to_string());
-        let (visible, hidden): (Vec<_>, Vec<_>) = moved.lines().into_iter().partition(|line| rights.sees_line(line));
+        let visible: Vec<_> = moved.lines().into_iter().filter(|line| rights.sees_line(line)).collect();
         let movements = visible.iter().filter(|line| line.moved).map(LegBody::from).collect();
         rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms), &visible);
-        if !hidden.is_empty() && !rights.is_confined() {
-            let parts = &mut body.operation;
-            parts.steps = None;
-            parts.transfers = None;
-            parts.effects = None;
-            parts.failure = None;
-        }
-        if !rights.sees_all() {
-            body.operation.originals = None;
-        }
         Self { entry: body, height: *height, index: *index, time_ms: *time_ms, movements }
     }
 }

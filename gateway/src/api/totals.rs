@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::Query;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{NewMetadata, TotalsBody};
-use raftbank_client::ledger::Prefix;
-use raftbank_client::{TotalsAt, prefix};
+use raftbank_client::ledger::RequestId;
+use raftbank_client::{ReportPrefix, TotalsAt, prefix};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -32,9 +32,10 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Summed {
-    /// Sum the accounts whose names start with this. Default: all accounts.
+    /// Sum these accounts: `sales` covers `sales:eu`, and `sales*` also `salestax`. Default: all accounts.
     prefix: Option<String>,
-    /// Sum the balances as they were then: a value date such as `2026-11-30`, a time, or a block height.
+    /// Sum the balances as they were then: a value date such as `2026-11-30`, a time, or a height (`block:120`). A time
+    /// or a height selects by commit.
     at: Option<String>,
 }
 
@@ -42,8 +43,9 @@ struct Summed {
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewAttestation {
-    /// The start of their names; empty for all accounts.
-    #[schema(pattern = "^[A-Za-z0-9._:-]{0,64}$")]
+    /// Their prefix, such as `customer:`, or `*` for all accounts. If the ledger has a name such as `salestax`, then
+    /// `sales` is refused, because an attestation cannot leave that name out: write `sales:` or `sales*`.
+    #[schema(min_length = 1, pattern = "^[A-Za-z0-9._:-]{0,64}\\*?$")]
     pub prefix: String,
     /// Up to 16 pairs of text.
     #[serde(default)]
@@ -54,23 +56,34 @@ pub struct NewAttestation {
 ///
 /// # Errors
 /// The caller may not read every account that could have the prefix, or no node responds.
-pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<TotalsAt, Problem> {
-    if !caller.token.rights.sees_prefix(prefix) {
-        return Err(caller.deny(Denied::Prefix(prefix.clone())));
+pub async fn read(caller: &Caller, prefix: &ReportPrefix, at: Option<When>) -> Result<TotalsAt, Problem> {
+    if !caller.token.rights.sees_prefix(prefix.start()) {
+        return Err(caller.deny(Denied::Prefix(prefix.start().clone())));
     }
     let _permit = caller.long_read().await?;
     Ok(caller.client().totals(prefix, at, |_, _| {}).await?)
 }
 
+/// The attestation of a prefix, ready to be sent.
+///
+/// # Errors
+/// The caller may not attest it, it is empty or would sum other accounts too, or no node responds.
+pub async fn attestation<'a>(caller: &'a Caller, id: RequestId, prefix: &str) -> Result<Write<'a>, Problem> {
+    // The rights come first, because the check's error names an account.
+    let write = Write::control(caller, id.clone(), raftbank_client::attest(prefix)?)?;
+    let checked = caller.client().check_attestation(Some(id.as_str()), prefix).await;
+    checked.map_err(|error| Problem::from(error).of(id.as_str()))?;
+    Ok(write)
+}
+
 /// Sum the balances under a prefix.
 ///
 /// Positive and negative balances are summed separately, for each asset. Nothing is recorded. Requires a token that can
-/// read
-/// every name with the prefix: `customer:*` covers `customer:` and `customer:eu:`, but not `cust`.
+/// read every name with the prefix: `customer:*` covers `customer:` and `customer:eu:`, but not `cust`.
 #[utoipa::path(get, path = "/v1/totals", tag = "reports", params(Summed),
     responses((status = 200, description = "The totals.", body = TotalsBody), Problems))]
 async fn totals(caller: Caller, Checked(Query(query)): Checked<Query<Summed>>) -> Result<Json<TotalsBody>, Problem> {
-    let prefix = prefix(&query.prefix.unwrap_or_default())?;
+    let prefix = query.prefix.as_deref().map(prefix).transpose()?.unwrap_or_default();
     let at = past_moment(&caller, query.at.as_deref()).await?;
     Ok(Json(TotalsBody::new(&prefix, &read(&caller, &prefix, at).await?)))
 }
@@ -84,6 +97,5 @@ async fn totals(caller: Caller, Checked(Query(query)): Checked<Query<Summed>>) -
 #[utoipa::path(post, path = "/v1/attestations", tag = "proofs", request_body = NewAttestation, params(WriteParams),
     responses(Writes))]
 async fn attest(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAttestation>) -> Result<Done, Problem> {
-    let operation = raftbank_client::attest(prefix(&body.prefix)?);
-    Write::control(&caller, id, operation)?.with_metadata(body.metadata)?.run(mode).await
+    attestation(&caller, id, &body.prefix).await?.with_metadata(body.metadata)?.run(mode).await
 }

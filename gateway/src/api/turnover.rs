@@ -34,7 +34,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct TurnoverParams {
-    /// Sum the accounts whose names start with this. Default: all accounts.
+    /// Sum these accounts: `sales` covers `sales:eu`, and `sales*` also `salestax`. Default: all accounts.
     prefix: Option<String>,
     /// Sum exactly this account, in place of `prefix`.
     account: Option<String>,
@@ -52,14 +52,14 @@ struct TurnoverParams {
     after: Option<String>,
 }
 
-/// The report over those of the accounts that the caller may read: the ones that begin with `start`, or `only` that one.
+/// The report over those of the accounts that the caller may read: the ones `under` a prefix, or `only` that one.
 /// An empty `group` is the default.
 ///
 /// # Errors
 /// The prefix, the span or the group is invalid, or the account does not exist or is not the caller's.
 pub async fn report(
     caller: &Caller,
-    start: &str,
+    under: Option<&str>,
     only: Option<&str>,
     span: Span,
     group: &str,
@@ -68,10 +68,11 @@ pub async fn report(
     let group = if group.is_empty() { Ok(TurnoverGroup::default()) } else { group.parse() };
     let group = group.map_err(|why| Problem::usage("bad_argument", why))?;
     let only = only.map(account).transpose()?;
-    let mut report = TurnoverReport::new(prefix(only.as_ref().map_or(start, Account::as_str))?, span, group, calendar)?;
+    let prefix = only.as_ref().map(Account::as_str).or(under).map(prefix).transpose()?.unwrap_or_default();
+    let mut report = TurnoverReport::new(prefix, span, group, calendar)?;
     report.patterns = caller.token.rights.patterns();
     if let Some(only) = only {
-        if !start.is_empty() {
+        if under.is_some() {
             return Err(Problem::usage("bad_argument", "give a prefix or an account, not both"));
         }
         caller.see(&only)?;
@@ -84,8 +85,8 @@ pub async fn report(
 /// Sum money in and out for a period.
 ///
 /// Payments count on their value date. A payment between two of the selected accounts counts as money out and as money
-/// in. A token that
-/// is restricted to accounts gets the sums of those alone. All pages show the ledger as it was at the first one.
+/// in. A token that is restricted to accounts gets the sums of those alone. All pages show the ledger as it was at the
+/// first one.
 #[utoipa::path(get, path = "/v1/turnover", tag = "reports", params(TurnoverParams),
     responses((status = 200, description = "One page of rows.", body = TurnoverBody), Lookups))]
 async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverParams>>) -> Result<Response, Problem> {
@@ -95,9 +96,8 @@ async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverP
     client.catch_up().await?;
     let calendar = client.calendar().await?;
     let span = span_on(&calendar, query.from.as_deref(), query.to.as_deref())?;
-    let start = query.prefix.unwrap_or_default();
     let group = query.group.unwrap_or_default();
-    let report = report(&caller, &start, query.account.as_deref(), span, &group, &calendar).await?;
+    let report = report(&caller, query.prefix.as_deref(), query.account.as_deref(), span, &group, &calendar).await?;
     let page = client.turnover(&report, query.after.as_deref(), limit, |_, _| {}).await?;
     let mut body = TurnoverBody::new(&report, page.height, &page.rows, page.next);
     body.account = query.account;

@@ -172,7 +172,11 @@ fn log(name: &str, Head { size, root, .. }: &Head, failure: Option<&NotCosigned>
 /// The newest checkpoint, if a quorum has signed it. `keys` follow only the voter changes that their own quorum has
 /// signed, so no single node can commit the witnesses to a history of its making.
 async fn verified_checkpoint(client: &NodeClient, keys: &mut Keys) -> Result<Checkpoint, String> {
-    let (mut checkpoint, _) = client.current_checkpoint(0).await.map_err(|error| error.message)?;
+    let mut checkpoint = match client.current_checkpoint(0).await {
+        Ok(current) => current,
+        // Without a quorum, receipts of the blocks that the node has still need their cosignatures.
+        Err(_) => client.newest_checkpoint(0).await.map_err(|error| error.message)?,
+    };
     follow_voters(client, keys).await?;
     let signers = checkpoint.check(keys).map_err(|error| format!("it is not valid under witness.keys: {error}"))?;
     // A signature that a node has forged under a witness's name would make the cosigned checkpoint invalid.

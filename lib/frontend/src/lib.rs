@@ -2,7 +2,6 @@
 #![forbid(unsafe_code)]
 
 pub mod availability;
-pub mod dates;
 pub mod faults;
 pub mod members;
 pub mod payment;

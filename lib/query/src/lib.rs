@@ -28,6 +28,7 @@ mod movements;
 mod payment;
 mod position;
 mod posting;
+mod prefix;
 mod proofs;
 mod refund;
 mod refusals;
@@ -68,6 +69,7 @@ pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_sear
 pub use self::payment::{Part, Payment, Search, payments_of};
 pub use self::position::Position;
 pub use self::posting::{Posting, Report, add_up, lineless_steps, post};
+pub use self::prefix::ReportPrefix;
 pub use self::proofs::{balance_proof, state_at};
 pub use self::refund::resolve_refund;
 pub use self::refusals::{explain, recorded_cause};

@@ -6,7 +6,7 @@ use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsRep
 use raftbank_ledger::{AccountSnapshot, AccountState, Totals};
 
 use crate::sink::deliver;
-use crate::{Error, Sink};
+use crate::{Error, ReportPrefix, Sink};
 
 /// Each page scans up to this many new accounts before they are merged into the name order.
 const UNSORTED_MAX: usize = 16_384;
@@ -93,6 +93,19 @@ pub fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> NodeReply {
         totals.add(state);
     }
     NodeReply::Totals { height: snapshot.height, totals: totals.encode() }
+}
+
+/// The sums under a [`ReportPrefix`].
+///
+/// # Errors
+/// The prefix is invalid.
+pub fn totals_under(snapshot: &AccountSnapshot, prefix: &str) -> Result<NodeReply, Error> {
+    let prefix = ReportPrefix::parse(prefix)?;
+    let mut totals = Totals::default();
+    for (_, state) in snapshot.rows().filter(|(account, _)| prefix.matches(account)) {
+        totals.add(state);
+    }
+    Ok(NodeReply::Totals { height: snapshot.height, totals: totals.encode() })
 }
 
 fn encoded((name, state): (&str, AccountState)) -> (String, Vec<u8>) {

@@ -13,7 +13,7 @@ pub struct Matcher<'a> {
     query: &'a SearchQuery,
     words: Words,
     sees: &'a (dyn Fn(&Account) -> bool + Sync),
-    reads_foreign_lines: bool,
+    is_restricted: bool,
     inherits_metadata: bool,
 }
 
@@ -21,14 +21,13 @@ impl<'a> Matcher<'a> {
     /// A matcher for a searcher who may read everything.
     pub fn new(query: &'a SearchQuery) -> Self {
         let words = Words::new(&query.text);
-        Self { query, words, sees: &|_| true, reads_foreign_lines: true, inherits_metadata: true }
+        Self { query, words, sees: &|_| true, is_restricted: false, inherits_metadata: true }
     }
 
-    /// Restricts it to a searcher who may read only some accounts. A line between other accounts inherits nothing, and
-    /// is tested at all only with `reads_foreign_lines`.
+    /// Restricts it to a searcher who may read only some accounts. A line between other accounts is not tested.
     #[must_use]
-    pub fn restricted(self, sees: &'a (dyn Fn(&Account) -> bool + Sync), reads_foreign_lines: bool) -> Self {
-        Self { sees, reads_foreign_lines, ..self }
+    pub fn restricted(self, sees: &'a (dyn Fn(&Account) -> bool + Sync)) -> Self {
+        Self { sees, is_restricted: true, ..self }
     }
 
     /// Ignores inherited metadata.
@@ -61,12 +60,12 @@ impl<'a> Matcher<'a> {
             hits.text(attestation.prefix.as_str());
         }
         for account in operation.managed_accounts().chain(entry.refused_refund_parties().map(|(_, account)| account)) {
-            if self.reads_foreign_lines || (self.sees)(account) {
+            if (self.sees)(account) {
                 has_account = has_account || self.is_wanted(account);
                 hits.text(account.as_str());
             }
         }
-        if self.reads_foreign_lines {
+        if !self.is_restricted {
             // Also the steps that have no line.
             for id in operation.steps().filter_map(|step| step.related) {
                 hits.text(id.as_str());
@@ -81,7 +80,7 @@ impl<'a> Matcher<'a> {
         let holds = |id: &RequestId| holds(id).filter(|hold| self.inherits([&hold.pending.from, &hold.pending.to]));
         entry.for_each_line(holds, |line| {
             let accounts = line.accounts();
-            if !self.reads_foreign_lines && !accounts.into_iter().any(self.sees) {
+            if !accounts.into_iter().any(self.sees) {
                 return;
             }
             let inherits = self.inherits_metadata && self.inherits(accounts);
@@ -96,7 +95,7 @@ impl<'a> Matcher<'a> {
             for id in line.hold.into_iter().chain(line.refunds) {
                 hits.text(id.as_str());
             }
-            for pair in line.inherited().filter(|_| inherits) {
+            for pair in inherited(entry, &line).filter(|_| inherits) {
                 look_in_pair(&mut hits, pair);
             }
             lines.extend(needs_sums.then_some(line));
@@ -137,9 +136,17 @@ pub fn matches_search(row: &Moved, query: &SearchQuery) -> bool {
     Matcher::new(query).matches_row(row)
 }
 
-/// Whether a line has all pairs of [`SearchQuery::metadata`], each either from its entry or inherited.
+/// Whether a line has all pairs of [`SearchQuery::metadata`], each from its entry or else inherited.
 pub fn line_has_metadata(entry: &Entry, line: &EntryLine<'_>, wanted: &[(String, String)]) -> bool {
-    has_pairs(entry, wanted, || line.inherited())
+    has_pairs(entry, wanted, || inherited(entry, line))
+}
+
+/// The inherited pairs of [`EntryLine::metadata`]: a request's own value replaces a capture's, and that a hold's.
+fn inherited<'a>(entry: &Entry, line: &EntryLine<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let is_replaced = move |at: usize, key: &str| {
+        entry.request.metadata.get(key).is_some() || line.inherited().take(at).any(|(nearer, _)| nearer == key)
+    };
+    line.inherited().enumerate().filter(move |(at, (key, _))| !is_replaced(*at, key)).map(|(_, pair)| pair)
 }
 
 fn has_pairs<'a, I: Iterator<Item = (&'a str, &'a str)>>(

@@ -113,7 +113,8 @@ pub struct Part {
 /// The criteria of a payment search. Every criterion that is set must match.
 #[derive(Clone, Debug, Default)]
 pub struct Search {
-    /// Words, each of which is part of the memo, the id or the hold's id; or the amount, its asset, or `key:value`.
+    /// Words, each of which is part of the memo, an id, an account's name or a metadata value; or the amount, its
+    /// asset, or `key:value`.
     pub text: String,
     /// The payer or the payee.
     pub account: Option<Account>,
@@ -130,10 +131,12 @@ impl Search {
     /// [`Search::matches`] with the text parsed already. `sums` are the amounts that the part is a share of.
     pub(crate) fn matches_words(&self, words: &Words, payment: &Payment, part: &Part, sums: &[Money]) -> bool {
         let mut hits = words.hits();
-        for text in [part.memo.as_str(), payment.id.as_str(), payment.holds()] {
+        let refunded = payment.reverses.as_ref().map_or("", RequestId::as_str);
+        for text in [&part.memo, payment.id.as_str(), payment.holds(), refunded, part.from.as_str(), part.to.as_str()] {
             hits.text(text);
         }
         for (key, value) in payment.metadata.iter() {
+            hits.text(value);
             hits.pair(key, value);
         }
         // Scripts look up `invoice 100`, and must not get every invoice over 100.00.

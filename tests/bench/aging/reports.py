@@ -46,7 +46,7 @@ def long_reports(cluster: Cluster, rows: int) -> dict[str, Callable[[], Json]]:
 
 def pages(cluster: Cluster, runs: int) -> dict[str, Callable[[], Json]]:
     """The requests whose time must not depend on the size of the account."""
-    late = f"{STATEMENT}?from={cluster.height() * 9 // 10}&limit=1000"
+    late = f"{STATEMENT}?from=block:{cluster.height() * 9 // 10}&limit=1000"
     paths = [f"/account?name={SUBJECT}", f"/account?name={SUBJECT}&from={SINCE}"]
     for first in (f"{STATEMENT}?limit=1000", f"{STATEMENT}?from={SINCE}&limit=1000", late):
         with cluster.get(first) as response:

@@ -132,7 +132,7 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     let (mut cluster, ctl) = single_node().await;
     ctl.save("keys.txt", &["keys"]).unwrap();
     let kept = run(&ctl, "transfer a0 a1 1 --id kept")["height"].take();
-    let totals = ctl.json(&["totals", ""]).unwrap()["totals"].take();
+    let totals = ctl.json(&["totals", "*"]).unwrap()["totals"].take();
     for line in
         ["backup b", "transfer a0 a1 2 --id lost", "backup b", "freeze a2 --id f", "period close 2020-01-31 --id c"]
     {
@@ -164,7 +164,7 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     assert!(whole["damage"][2].is_string(), "{whole}");
     fs::remove_file(ctl.file("b/000003/checkpoint.txt")).unwrap();
     let (_, message) = fails(&ctl, 6, "restore b --dry-run --keys keys.txt");
-    assert!(message.contains(&format!("--to {kept} --keys keys.txt --dry-run")), "{message}");
+    assert!(message.contains(&format!("--to block:{kept} --keys keys.txt --dry-run")), "{message}");
     assert!(drill("-o table").contains("not authenticated"));
 
     fs::remove_dir_all(ctl.file("b/000002")).unwrap();
@@ -305,8 +305,8 @@ async fn a_closed_pipe_changes_no_exit_code() {
         (0, "raftbank-relayd --new-secret".to_owned()),
         (2, "raftbank-relayd --config absent.toml".to_owned()),
         // Its secret exists nowhere else.
-        (1, "raftbank-httpd --config httpd.toml token add shop --role read".to_owned()),
-        (0, "raftbank-httpd --config httpd.toml token list".to_owned()),
+        (1, "raftbank-httpd --config httpd.toml token add shop --role read --local".to_owned()),
+        (0, "raftbank-httpd --config httpd.toml token list --local".to_owned()),
     ] {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);

@@ -205,16 +205,14 @@ async fn shell_runs_all_pasted_lines() {
 }
 
 #[tokio::test]
-async fn statement_is_complete_or_warns_that_it_is_stale() {
+async fn statement_is_complete_or_fails() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     partition(&cluster, &[&[0], &[1, 2]]).await.unwrap();
     cluster.leader_among(&[1, 2]).await.unwrap();
     cluster.ctl(1).text(&["transfer", "a0", "a1", "7", "--id", "rent"]).unwrap();
     let alone = cluster.ctl(0).impatient().run(&["statement", "a1"]).unwrap();
-    let printed = String::from_utf8_lossy(&alone.stderr);
-    assert!(alone.status.success(), "{alone:?}");
-    assert!(printed.contains("recent payments may be missing"), "{alone:?}");
+    assert!(alone.status.code() == Some(4) && alone.stdout.is_empty(), "{alone:?}");
     heal(&cluster).await.unwrap();
     let statement = cluster.ctl(0).json(&["statement", "a1"]).unwrap();
     assert_eq!(statement["closing"], "1000007", "{statement}");

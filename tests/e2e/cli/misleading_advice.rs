@@ -1,13 +1,10 @@
-//! A newcomer's slips get the advice that fits them, and those about money get a warning.
+//! A newcomer's slips get the advice that fits them.
 
 use std::process::Command;
 use std::time::Instant;
 
-use raftbank_ledger::Day;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{Ctl, DevUp, eventually};
-use raftbank_tests::gateway::Gateway;
-use serde_json::json;
 
 fn complaint(ctl: &Ctl, line: &str) -> String {
     String::from_utf8(ctl.run(&line.split(' ').collect::<Vec<_>>()).unwrap().stderr).unwrap()
@@ -73,43 +70,13 @@ async fn lead_waits_for_a_member_that_is_a_moment_late() {
 }
 
 #[tokio::test]
-async fn value_date_far_ahead_gets_a_warning_everywhere() {
-    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
-    cluster.leader().await.unwrap();
-    let ctl = cluster.ctl(0);
-    let gateway = Gateway::start(&cluster).await.unwrap();
-    let token = gateway.token(&["add", "shop", "--role", "pay"]).unwrap();
-    for (days, is_warned) in [(80, false), (100, true)] {
-        let date = Day::of(raftbank_os::time::now_ms() + days * 86_400_000);
-        std::fs::write(ctl.file("rows.csv"), format!("from,to,amount,id,date\na0,a1,1,row{days},{date}\n")).unwrap();
-        let transfer = json!({ "from": "a0", "to": "a1", "amount": "1", "date": date.to_string() });
-        let mut row = transfer.clone();
-        row["id"] = json!(format!("http-row{days}"));
-        let batch = json!({ "transfers": [row] });
-        for said in [
-            complaint(&ctl, &format!("transfer a0 a1 1 --date {date}")),
-            complaint(&ctl, "transfer --batch rows.csv"),
-            gateway.write(&token, "/v1/transfers", &format!("http{days}"), &transfer).unwrap().text,
-            gateway.ask(&token, "POST /v1/transfers/batch", &[], Some(&batch)).unwrap().text,
-        ] {
-            assert_eq!(said.contains("more than 90 days ahead"), is_warned, "{said}");
-        }
-    }
-}
-
-#[tokio::test]
-async fn export_warns_of_a_partial_word_and_lists_each_account_once() {
+async fn export_lists_each_account_once() {
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
     cluster.leader().await.unwrap();
     let ctl = cluster.ctl(0);
     for account in ["sales", "sales:eu", "sales-tax", "liabilities:vat"] {
         ctl.json(&["open", account]).unwrap();
         ctl.json(&["deposit", account, "3"]).unwrap();
-    }
-    let warning = |types: &str| complaint(&ctl, &format!("export --format hledger --account-type {types}"));
-    assert!(warning("sales=income").contains("also applies to sales-tax"));
-    for meant in ["sales*=income", "sales:=income", "sales=income --account-type sales-tax=liability"] {
-        assert_eq!(warning(meant), "");
     }
     ctl.save("books.journal", &["export", "--format", "hledger"]).unwrap();
     let Ok(report) = Command::new("hledger").arg("-f").arg(ctl.file("books.journal")).arg("bs").output() else {

@@ -1,4 +1,5 @@
-//! Every answer of a node that cannot speak for the ledger is current, marked as stale, or an error.
+//! Every answer of a node that cannot speak for the ledger is current or an error. Only what describes the members,
+//! and a lookup over HTTP, may be marked as stale instead.
 
 use std::collections::BTreeSet;
 use std::{fs, thread};
@@ -23,6 +24,8 @@ const READS: &str = "balance a1; balance a1 --proof; balance a1 --at=-0s; accoun
     get colour; get --list; holds; show KNOWN; show MISSED; history a1; statement a1; turnover a; find MISSED; export; \
     block latest; block 999; blocks; status --check; member; asset; upgrade; watch; backup backup-KNOWN; keys; \
     keys --history; checkpoint; receipt MISSED; consistency first.txt";
+/// These exist to examine a node, so they succeed and say that they may be stale.
+const DIAGNOSTICS: [&str; 5] = ["block", "member", "upgrade", "keys", "watch"];
 /// A minority may serve these as they are, because a committed block never changes.
 const FINAL_READS: &str = "block HEIGHT; blocks --to HEIGHT; receipt KNOWN; transfer a0 a1 5 --id KNOWN";
 const FINAL_ROUTES: [&str; 2] = ["/v1/blocks/HEIGHT", "/v1/requests/KNOWN/receipt"];
@@ -53,12 +56,10 @@ impl Case<'_> {
         let ctl = if is_final { self.ctl.clone() } else { self.ctl.impatient() };
         let output = ctl.run(&words).unwrap();
         let is_warned = String::from_utf8_lossy(&output.stderr).contains("possibly stale");
-        // A verifier accepts only the canonical form of a block.
-        let is_marked = ["export", "blocks"].contains(&words[0])
-            || String::from_utf8_lossy(&output.stdout).contains(r#""stale":true"#);
+        let is_marked = String::from_utf8_lossy(&output.stdout).contains(r#""stale":true"#);
         let is_right = match output.status.code() {
             code if is_final => code == Some(0) && !is_warned,
-            Some(0) => is_warned && is_marked,
+            Some(0) => is_warned && is_marked && DIAGNOSTICS.contains(&words[0]) && !line.contains("latest"),
             code => code == Some(4),
         };
         assert!(is_right, "{}: bankctl {line}: {output:?}", self.state);
@@ -76,8 +77,10 @@ impl Case<'_> {
         let answer = self.ask(method, path, (method == "POST").then(|| body_of(path)).as_ref());
         let is_right = match answer.status {
             status if self.state == "minority" && FINAL_ROUTES.contains(&path) => status == 200,
+            200 if path == "/v1/events" => answer.text.contains("event: unavailable") && !answer.text.contains("ready"),
             200 if path == "/v1/status" => answer.json["findings"] != json!([]),
-            200 => answer.json["stale"] == true || answer.text.contains("Possibly stale"),
+            200 if ["/v1/keys", "/v1/requests/KNOWN"].contains(&path) => answer.json["stale"] == true,
+            200 => answer.text.contains("Possibly stale"),
             status => [503, 504].contains(&status),
         };
         assert!(is_right, "{}: {method} {path}: {} {}", self.state, answer.status, answer.text);
@@ -169,7 +172,7 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     partition(&cluster, &[&[0, 1], &[2]]).await.unwrap();
     assert_eq!(minority.ask("GET", "/v1/requests/KNOWN", None).json["stale"], true, "even before the node notices");
     pay(&cluster, "minority-missed");
-    assert_eq!(ctl.json(&["show", "minority"]).unwrap()["stale"], true);
+    assert_eq!(ctl.json(&["show", "minority", "--local"]).unwrap()["stale"], true);
     let probe = |id: &str| gateway.ask(&stranger, &format!("GET /v1/requests/{id}"), &[], None).unwrap().status;
     thread::scope(|scope| {
         for id in ["minority", "unused"] {

@@ -60,7 +60,7 @@ async fn an_attestation_is_recorded_retried_and_proven() {
 
     let step = steps([json!({ "op": "attest", "prefix": "customer:" })]);
     assert_eq!(api.post("/v1/transactions", "inside", &step).status, 400);
-    for prefix in ["customer:*", "a b", &"c".repeat(65)] {
+    for prefix in ["*customer:", "a b", &"c".repeat(65)] {
         assert_eq!(api.post("/v1/attestations", "bad", &json!({ "prefix": prefix })).json["code"], "bad_name");
         assert_eq!(ctl.fails(2, &["totals", prefix]).unwrap(), "bad_name");
     }
@@ -91,7 +91,7 @@ async fn totals_are_read_at_any_point_and_before_level_3() {
     assert_eq!(all["negative"], format!("-{}", all["positive"].as_str().unwrap()));
     let csv = ctl.text(&["-o", "csv", "totals", "customer:"]).unwrap();
     assert_eq!(csv.lines().collect::<Vec<_>>(), ["asset,accounts,positive,negative", "EUR,2,70.00,-5.00"]);
-    assert_eq!(api.post("/v1/attestations", "a", &json!({ "prefix": "" })).json["code"], "upgrade_required");
+    assert_eq!(api.post("/v1/attestations", "a", &json!({ "prefix": "*" })).json["code"], "upgrade_required");
     assert_eq!(api.height(), height);
 }
 
@@ -103,13 +103,13 @@ async fn only_a_token_that_covers_the_whole_prefix_learns_its_totals() {
     api.commit("/v1/transfers", "last", &transfer("a0", "customer:1", "1"));
     for (number, (rights, reads, attests)) in (0..).zip([
         ("--role operate --account customer:*", true, true),
-        ("--role operate --account cust*", true, true),
+        ("--role operate --account cust* --allow partial-prefixes", true, true),
         ("--role read", true, false),
         ("--role read,pay,cash --account customer:*", true, false),
         ("--role audit,operate --account a0", true, false),
-        ("--role operate --account customer:1*", false, false),
+        ("--role operate --account customer:1* --allow partial-prefixes", false, false),
         ("--role operate --account customer: --account customer:1 --account customer:2", false, false),
-        ("--role spend --account customer:1", false, false),
+        ("--role spend --account customer:1 --ids one:", false, false),
     ]) {
         let token = api.add_token(&format!("t{number} {rights}"));
         for path in [
@@ -135,7 +135,7 @@ async fn only_a_token_that_covers_the_whole_prefix_learns_its_totals() {
     }
 
     // As with any control request, a `spend` token does not learn the author, and so gets no receipt.
-    let spend = api.add_token("s --role spend --account customer:*");
+    let spend = api.add_token("s --role spend --account customer:* --ids s:");
     let shown = api.get_as(&spend, "/v1/requests/owed").json;
     assert_eq!((&shown["totals"], &shown["by"]), (&euros(2, "70.00", "-5.00"), &json!("")));
     assert_eq!(api.get_as(&spend, "/v1/requests/owed/receipt").status, 403);

@@ -51,10 +51,10 @@ async fn rows_are_paged_at_one_height_and_limited_to_the_tokens_accounts() {
         rows("group=counterpart"),
         json!([{ "counterpart": "a1", "asset": "EUR", "in": "7.50", "out": "0.50" }])
     );
-    assert_eq!(api.get_as(&seller, "/v1/turnover?prefix=a").json["rows"], json!([]));
+    assert_eq!(api.get_as(&seller, "/v1/turnover?prefix=a*").json["rows"], json!([]));
 
     let ctl = api.cluster.ctl(0);
-    let report = ["turnover", "sales:t", "--from", "2024-11-01", "--to", "2024-11-30"];
+    let report = ["turnover", "sales:t*", "--from", "2024-11-01", "--to", "2024-11-30"];
     assert_eq!(ctl.json(&report).unwrap()["rows"], json!([tea]));
     let csv = ctl.text(&[&["-o", "csv"], &report[..]].concat()).unwrap();
     assert_eq!(
@@ -66,7 +66,7 @@ async fn rows_are_paged_at_one_height_and_limited_to_the_tokens_accounts() {
 
     for (query, code) in [
         ("group=week", "bad_argument"),
-        ("prefix=sales:*", "bad_name"),
+        ("prefix=*sales:", "bad_name"),
         ("from=12", "bad_range"),
         ("from=2024-12-01&to=2024-11-01", "bad_range"),
         ("limit=0", "bad_limit"),
@@ -83,22 +83,28 @@ async fn rows_are_paged_at_one_height_and_limited_to_the_tokens_accounts() {
 async fn hledger_computes_the_same_figures_from_a_random_history() {
     let api = with_shops().await;
     let mut rng = ChaCha8Rng::seed_from_u64(1);
-    let mut paid = Vec::<String>::new();
+    let mut paid = Vec::<(String, String)>::new();
     for number in 0..150 {
         let id = format!("p{number}");
-        let date = format!("2024-{}-{:02}", rng.random_range(10..=12), rng.random_range(1..=30));
+        let mut date = format!("2024-{}-{:02}", rng.random_range(10..=12), rng.random_range(1..=30));
         let amount = format!("{}.{:02}", rng.random_range(1..20), rng.random_range(0..100));
         let customer = ["a0", "a1", "a2"].choose(&mut rng).unwrap();
         let [shop, other] = SHOPS.sample_array(&mut rng).unwrap();
         let (path, body) = match (rng.random_range(0..6), paid.choose(&mut rng)) {
-            (0 | 1, Some(payment)) => (format!("/v1/requests/{payment}/reverse"), json!({ "amount": "0.10" })),
+            (0 | 1, Some((payment, paid_on))) => {
+                date = date.max(paid_on.clone());
+                (format!("/v1/requests/{payment}/reverse"), json!({ "amount": "0.10" }))
+            }
             (2, _) => ("/v1/transfers/linked".to_owned(), linked(&[(customer, shop, &amount), (shop, other, "0.25")])),
             (3, _) => {
                 api.commit("/v1/holds", &format!("h{number}"), &hold(customer, shop, "30"));
                 (format!("/v1/holds/h{number}/post"), json!({ "amount": amount }))
             }
             _ => {
-                paid.push(id.clone());
+                // An undated payment counts today, and its refund cannot be dated earlier.
+                if number % 10 != 0 {
+                    paid.push((id.clone(), date.clone()));
+                }
                 ("/v1/transfers".to_owned(), transfer(customer, shop, &amount))
             }
         };

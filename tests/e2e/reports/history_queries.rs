@@ -94,7 +94,7 @@ async fn history_queries_match_a_model() -> Result<()> {
         }
     }
     ensure!(ctl.fails(3, &["balance", "a0", "--at", &(head + 1).to_string()])? == "unknown_block");
-    ensure!(ctl.fails(2, &["balance", "a0", "--at", "1", "--local"])? == "usage");
+    ensure!(ctl.fails(2, &["balance", "a0", "--proof", "--local"])? == "usage");
 
     for name in names {
         let history = ctl.json(&["history", name])?;

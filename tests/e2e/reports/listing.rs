@@ -129,7 +129,7 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
 
 #[tokio::test]
 #[ignore = "slow, guards a guarantee"]
-async fn reports_of_an_isolated_node_are_marked_stale() {
+async fn reports_of_an_isolated_node_fail_unless_they_are_local() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     let alone = (leader + 1) % 3;
@@ -138,7 +138,11 @@ async fn reports_of_an_isolated_node_are_marked_stale() {
     partition(&cluster, &[&[alone], &[leader, other]]).await.unwrap();
     cluster.ctl(leader).text(&["transfer", "a0", "a1", "7", "--date", "2020-11-30"]).unwrap();
 
-    let reports: [&[&str]; 7] = [
+    let reports: [&[&str]; 11] = [
+        &["block", "latest"],
+        &["totals", "a1"],
+        &["totals", "a1", "--at", "2020-11-30"],
+        &["turnover", "a1"],
         &["checkpoint"],
         &["pending"],
         &["accounts", "--at", "2020-11-30"],
@@ -151,12 +155,22 @@ async fn reports_of_an_isolated_node_are_marked_stale() {
     let ctl = cluster.ctl(alone).impatient();
     std::thread::scope(|scope| {
         let ctl = &ctl;
+        for arguments in reports.into_iter().chain(exports) {
+            scope.spawn(move || {
+                let output = ctl.run(arguments).unwrap();
+                assert_eq!(output.status.code(), Some(4), "{arguments:?}: {output:?}");
+                assert!(String::from_utf8_lossy(&output.stderr).contains("--local"), "{arguments:?}: {output:?}");
+                // The table of blocks is how a person examines such a node.
+                assert_eq!(output.stdout.is_empty(), arguments != ["blocks"], "{arguments:?}: {output:?}");
+            });
+        }
         for arguments in reports {
-            scope.spawn(move || assert_eq!(ctl.json(arguments).unwrap()["stale"], true, "{arguments:?}"));
+            let arguments = [arguments, &["--local"]].concat();
+            scope.spawn(move || assert_eq!(ctl.json(&arguments).unwrap()["stale"], true, "{arguments:?}"));
         }
         for arguments in exports {
             scope.spawn(move || {
-                let output = ctl.run(arguments).unwrap();
+                let output = ctl.run(&[arguments, &["--local"]].concat()).unwrap();
                 assert!(output.status.success(), "{arguments:?}: {output:?}");
                 assert!(
                     String::from_utf8_lossy(&output.stderr).contains("recent payments may be missing"),

@@ -139,7 +139,8 @@ async fn month_end_starts_with_the_trial_balance_and_sums_by_prefix() {
     page.has(&["sales:* EUR 0.00 10.00 0.00 10.00"]);
     assert!(!page.html.contains("<svg"), "over all accounts, money in equals money out");
 
-    market.get(&format!("{month_end}&under=seller")).has(&["2 accounts"]);
+    market.get(&format!("{month_end}&under=seller*")).has(&["2 accounts"]);
+    market.get(&format!("{month_end}&under=seller")).has(&["seller and seller:* (1 account)"]);
     let ctl = market.cluster.ctl(0);
     let by_http = market.gateway.ask(&market.admin, "GET /v1/turnover?account=seller", &[], None).unwrap().json;
     for one in [by_http, ctl.json(&["turnover", "--account", "seller"]).unwrap()] {
@@ -148,12 +149,12 @@ async fn month_end_starts_with_the_trial_balance_and_sums_by_prefix() {
             [&json!(1), &json!("1200.00"), &json!(null)]
         );
     }
-    assert!(ctl.text(&["turnover", "seller"]).unwrap().starts_with("seller* (2 accounts)"));
+    assert!(ctl.text(&["turnover", "seller*"]).unwrap().starts_with("seller* (2 accounts)"));
     assert_eq!(ctl.fails(3, &["turnover", "--account", "sell"]).unwrap(), "unknown_account");
 
     let token = market.token("narrow", "--role read --account seller");
     let ask = |query: &str| market.gateway.ask(&token, &format!("GET /v1/turnover?{query}"), &[], None).unwrap();
-    assert_eq!(ask("prefix=s").json["accounts"], 1, "it must not count the accounts of others");
+    assert_eq!(ask("prefix=s*").json["accounts"], 1, "it must not count the accounts of others");
     assert_eq!([ask("account=seller2").status, ask("account=seller3").status], [403; 2]);
 }
 

@@ -31,10 +31,8 @@ async fn order_is_found_by_its_total_and_its_refund_names_the_customer() {
 
     market.hold("Stay", "5", false);
     market.steps("declined-1", json!([pay("buyer", "seller", "99999")]));
-    for (id, pointer) in [("Stay", "Stay is a hold"), ("declined-1", "declined-1 was declined")] {
-        let output = ctl.run(&["find", id]).unwrap();
-        assert!(output.status.success(), "{output:?}");
-        assert!(String::from_utf8_lossy(&output.stderr).contains(pointer), "{output:?}");
+    for id in ["Stay", "declined-1"] {
+        assert_eq!(ctl.json(&["find", id]).unwrap()["other_requests"][0]["id"], id);
     }
 
     market.steps("by-card", json!([pay("world:EUR", "buyer", "60"), pay("buyer", "seller", "60")]));
@@ -62,13 +60,13 @@ async fn reports_keep_their_period_and_their_account_types() {
     market.confirm(&market.admin, &review, "/period", "").has(&["Trial balance at the end of 2020-01-31"]);
 
     let journal =
-        ctl.text(&["export", "--format=beancount", "--account-type=f=equity", "--account-type=fee*=income"]).unwrap();
+        ctl.text(&["export", "--format=beancount", "--account-type=f*=equity", "--account-type=fee*=income"]).unwrap();
     for posting in ["Income:Fees  -120.00", "Liabilities:Buyer  -5000.00", "Assets:World:EUR  5000.00"] {
         assert!(journal.contains(posting), "{journal}");
     }
-    assert_eq!(http("/v1/export?format=beancount&account_type=fee*=income&account_type=f=equity").text, journal);
-    assert_eq!(market.get("/export?format=beancount&account_type=f%3Dequity,+fee*%3Dincome").html, journal);
-    assert!(http("/v1/export?format=hledger&account_type=w=income").text.contains("; warning: no account"));
+    assert_eq!(http("/v1/export?format=beancount&account_type=fee*=income&account_type=f*=equity").text, journal);
+    assert_eq!(market.get("/export?format=beancount&account_type=f*%3Dequity,+fee*%3Dincome").html, journal);
+    assert_eq!(http("/v1/export?format=hledger&account_type=w=income").code(), "bad_argument");
     for query in [
         "csv&account_type=f=income",
         "chain&account_type=f=income",
@@ -77,15 +75,5 @@ async fn reports_keep_their_period_and_their_account_types() {
         "hledger&account_type=f=asset&account_type=f=income",
     ] {
         assert_eq!(http(&format!("/v1/export?format={query}")).code(), "bad_argument", "{query}");
-    }
-
-    let output = ctl.run(&["export", "--format=csv", "--to=2026"]).unwrap();
-    assert!(output.status.success(), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("2026-12-31"), "{output:?}");
-    for path in ["/v1/accounts/buyer/statement?to=", "/v1/search?to="] {
-        let mut report = http(&format!("{path}2026")).json;
-        let warnings = report.as_object_mut().unwrap().remove("warnings").unwrap();
-        assert!(warnings[0].as_str().unwrap().contains("2026-12-31"), "{warnings}");
-        assert_eq!(report, http(&format!("{path}1999")).json);
     }
 }

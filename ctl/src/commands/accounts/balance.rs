@@ -3,18 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::When;
 use raftbank_client::bodies::{AccountBody, BalanceBody, BalanceProofBody, BalanceThenBody};
 use raftbank_client::text::visible;
-use raftbank_client::{AccountNow, Span, account};
+use raftbank_client::{AccountNow, Span, account, when};
 use raftbank_ledger::Account;
 
 use crate::commands::proofs::checkpoint;
-use crate::context::Context;
+use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
+use crate::moment::{LocalArg, Moment, moment};
 use crate::output::describe::terms;
 use crate::output::progress;
-use crate::typed::Moment;
 
 /// `balance`.
 #[derive(Clone, Debug, Args)]
@@ -23,19 +22,19 @@ Examples:
   bankctl balance alice
   bankctl balance alice --local                 # this node's state, possibly stale
   bankctl balance alice --at 2026-11-30         # at the end of that day
-  bankctl balance alice --at 12 --proof > a.txt # a proof for `bankctl verify-receipt`
+  bankctl balance alice --at block:12 --proof   # for `bankctl verify-receipt`
   bankctl balance mallory --proof               # proves that the account does not exist")]
 pub struct BalanceArgs {
     /// The account.
     #[arg(allow_hyphen_values = true)]
     account: String,
     /// Read this node's possibly stale state, and show its height, without contacting a quorum.
-    #[arg(long, conflicts_with_all = ["at", "proof"])]
+    #[arg(long, conflicts_with = "proof")]
     local: bool,
     /// Show a past balance: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
-    /// or after a block height.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
-    at: Option<Moment>,
+    /// or after a block (block:120). A day selects by value date; the other forms select by commit.
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
+    at: Option<String>,
     /// Print a proof of the balance, or of the account's absence, that can be verified offline.
     #[arg(long)]
     proof: bool,
@@ -53,22 +52,22 @@ impl BalanceArgs {
 
 pub async fn run(context: &mut Context, args: BalanceArgs) -> Result<(), Failure> {
     let account = account(&args.account)?;
-    match args.at {
-        None if args.proof => proof(context, account, None, args.checkpoint.as_deref()).await,
-        Some(Moment { in_utc: When::Height(height), .. }) if args.proof => {
-            proof(context, account, Some(height), args.checkpoint.as_deref()).await
-        }
-        Some(_) if args.proof => {
-            let hint = "bankctl blocks --from WHEN lists blocks with their times";
-            Err(Failure::usage("bad_range", "a balance proof needs a block height: use --at HEIGHT").hint(hint))
-        }
-        Some(at) => past(context, &account, &at).await,
-        None => now(context, &account, args.local).await,
+    if args.proof {
+        // A proof takes no date, so here even `2027` is a height.
+        let no_height = || {
+            Failure::usage("bad_range", "a balance proof needs a block height: use --at block:HEIGHT")
+                .hint("bankctl blocks --from WHEN lists blocks with their times")
+        };
+        let height = args.at.map(|at| when::height(&at).ok_or_else(no_height)).transpose()?;
+        return proof(context, account, height, args.checkpoint.as_deref()).await;
     }
+    let Some(at) = args.at else { return now(context, &account, args.local).await };
+    let at = moment(&at).map_err(|why| Failure::usage("usage", format!("invalid value for --at: {why}")))?;
+    past(context, &account, &at, LocalArg { local: args.local }).await
 }
 
 async fn now(context: &mut Context, account: &Account, local: bool) -> Result<(), Failure> {
-    let details = context.with_spinner(context.node.account_details(account, local)).await?;
+    let details = context.with_spinner(context.node.account_details(account, local)).await.map_err(suggest_local)?;
     if local {
         context.say_who().await;
     }
@@ -95,9 +94,9 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
     Ok(())
 }
 
-async fn past(context: &mut Context, account: &Account, at: &Moment) -> Result<(), Failure> {
-    let (context, calendar) = context.for_report(Some(at)).await?;
-    let at = at.on(&calendar);
+async fn past(context: &mut Context, account: &Account, at: &Moment, local: LocalArg) -> Result<(), Failure> {
+    let (context, calendar) = context.for_report(Some(at), local).await?;
+    let at = at.on(&calendar)?;
     let (state, height) = context.node.balance_then(account, at, progress("blocks")).await?;
     let (_, end) = calendar.in_words(Span { from: None, to: Some(at) }, 0, height);
     let body = BalanceThenBody { account: AccountBody::new(account, &state), height };

@@ -12,7 +12,7 @@ use raftbank_ledger::KEY_BYTES_MAX;
 use serde_json::{Value, json};
 
 use crate::args::number;
-use crate::context::Context;
+use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
 use crate::output::csv;
 use crate::output::report::ReportOutput;
@@ -49,6 +49,9 @@ pub struct GetArgs {
 
 pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
     let GetArgs { key, list, limit, local } = args;
+    if list && key.as_deref() == Some("") {
+        return Err(Failure::usage("bad_key", "the prefix is empty; to list all keys, leave it out"));
+    }
     let key = key.unwrap_or_default();
     if list {
         return keys(context, &key, limit.unwrap_or(usize::MAX), local).await;
@@ -57,7 +60,8 @@ pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
         let message = format!("a key must be 1 to {KEY_BYTES_MAX} bytes long, but this one is {}", key.len());
         return Err(Failure::usage("bad_key", message));
     }
-    let ValueReply { value, height, .. } = context.with_spinner(context.node.get(key.as_str(), local)).await?;
+    let ValueReply { value, height, .. } =
+        context.with_spinner(context.node.get(key.as_str(), local)).await.map_err(suggest_local)?;
     if local {
         context.say_who().await;
     }
@@ -99,7 +103,8 @@ async fn write_keys(
     let mut after = None;
     loop {
         let is_first = after.is_none();
-        let KeysReply { height, keys: mut page, next } = context.node.keys(prefix, after, local).await?;
+        let KeysReply { height, keys: mut page, next } =
+            context.node.keys(prefix, after, local).await.map_err(suggest_local)?;
         let room = limit - writer.count;
         let is_truncated = page.len() > room || (page.len() == room && next.is_some());
         let is_last = next.is_none() || page.len() >= room;

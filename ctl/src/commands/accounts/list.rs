@@ -7,18 +7,18 @@ use clap::Args;
 use raftbank_client::bodies::{AccountBody, AccountsBody};
 use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
-use raftbank_client::{ScanAt, ScannedAccount, TrialBalance};
+use raftbank_client::{ScanAt, ScannedAccount, TrialBalance, prefix};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 use tempfile::SpooledTempFile;
 
-use crate::context::Context;
+use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
+use crate::moment::{LocalArg, Moment};
 use crate::output::csv;
 use crate::output::describe::terms;
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
 use crate::output::{Format, progress, to_object};
-use crate::typed::Moment;
 
 /// The last is present only if a listed account is frozen, so that other importers see no change.
 const COLUMNS: [&str; 6] = ["account", "balance", "asset", "overdraft", "closed", "frozen"];
@@ -35,29 +35,22 @@ Examples:
   bankctl accounts --prefix seller:    # only these, with their total
   bankctl accounts --at 2026-11-30     # by value date, up to and including that day")]
 pub struct AccountsArgs {
-    /// Read this node's possibly stale state without contacting a quorum.
-    #[arg(long, conflicts_with = "at")]
-    local: bool,
+    #[command(flatten)]
+    local: LocalArg,
     /// Show past balances: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
-    /// or after a block height.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
+    /// or after a block (block:120). A day selects by value date; the other forms select by commit.
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::moment::moment)]
     at: Option<Moment>,
-    /// Only accounts whose names start with this.
-    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    /// Only these accounts: `sales` covers `sales:eu`, and `sales*` also `salestax`.
+    #[arg(long, value_name = "PREFIX", allow_hyphen_values = true)]
     prefix: Option<String>,
 }
 
-impl AccountsArgs {
-    /// Whether it asks for the present balances.
-    pub fn is_current(&self) -> bool {
-        self.at.is_none()
-    }
-}
-
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
-    let (context, at) = context.for_balances(args.at.as_ref()).await?;
+    let prefix = args.prefix.as_deref().map(prefix).transpose()?.unwrap_or_default();
+    let LocalArg { local } = args.local;
+    let (context, at) = context.for_balances(args.at.as_ref(), args.local).await?;
     let format = context.out.format;
-    let prefix = args.prefix.unwrap_or_default();
     // A table has a section for each asset.
     let mut sections = BTreeMap::<Option<Asset>, Spool>::new();
     let mut add = |row: ScannedAccount| {
@@ -66,7 +59,7 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
     };
     let mut implicit = Vec::new();
     let visit = |row: ScannedAccount| {
-        if !row.account.as_str().starts_with(&prefix) {
+        if !prefix.matches(&row.account) {
             return;
         }
         if row.is_implicit {
@@ -78,14 +71,14 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
     let (height, sums) = match at {
         Some(at) => context.node.scan_accounts(ScanAt::Past(at), progress("accounts"), visit).await?,
         None => {
-            let at = if args.local { ScanAt::Local } else { ScanAt::Latest };
-            context.with_spinner(context.node.scan_accounts(at, |_, _| {}, visit)).await?
+            let at = if local { ScanAt::Local } else { ScanAt::Latest };
+            context.with_spinner(context.node.scan_accounts(at, |_, _| {}, visit)).await.map_err(suggest_local)?
         }
     };
     for account in implicit {
         add(account);
     }
-    if args.local {
+    if local {
         context.say_who().await;
     }
     let mut report = ReportOutput::new(context.out, "accounts");

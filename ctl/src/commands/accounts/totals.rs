@@ -1,16 +1,18 @@
 //! `totals` and `attest`: the sums of the balances under a prefix, read or recorded in the chain.
 
 use clap::Args;
+use raftbank_api::When;
 use raftbank_client::bodies::TotalsBody;
-use raftbank_client::prefix;
+use raftbank_client::when::BY_COMMIT;
+use raftbank_client::{ReportPrefix, TotalsAt, prefix};
 
 use crate::args::{DateArg, WriteArgs};
-use crate::context::Context;
+use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
+use crate::moment::{LocalArg, Moment};
 use crate::output::progress;
 use crate::output::totals::text;
 use crate::submit::send;
-use crate::typed::Moment;
 
 /// `totals`.
 #[derive(Clone, Debug, Args)]
@@ -21,26 +23,48 @@ Examples:
   bankctl totals customer:
   bankctl totals customer: --at 2026-11-30     # by value date")]
 pub struct TotalsArgs {
-    /// The start of the accounts' names; "" for all accounts.
+    /// Selects the accounts: `sales` covers `sales:eu`, `sales*` also `salestax`, and '*' all accounts.
     #[arg(allow_hyphen_values = true)]
     prefix: String,
     /// Sum past balances: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
-    /// or after a block height.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
+    /// or after a block (block:120). A day selects by value date; the other forms select by commit.
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::moment::moment)]
     at: Option<Moment>,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn totals(context: &mut Context, args: TotalsArgs) -> Result<(), Failure> {
     let prefix = prefix(&args.prefix)?;
-    let (context, at) = context.for_balances(args.at.as_ref()).await?;
-    let read = match at {
-        Some(at) => context.node.local_totals(&prefix, Some(at), 0, progress("accounts")).await?,
-        None => context.with_spinner(context.node.totals(&prefix, None, |_, _| {})).await?,
+    let (mut context, at) = context.for_balances(args.at.as_ref(), args.local).await?;
+    if at.is_none() && args.local.local {
+        context = context.stale().await?;
+    }
+    let read = if at.is_some() || args.local.local {
+        context.node.local_totals(&prefix, at, 0, progress("accounts")).await?
+    } else {
+        context.with_spinner(context.node.totals(&prefix, None, |_, _| {})).await.map_err(suggest_local)?
     };
     let columns = ["asset", "accounts", "positive", "negative"];
-    let title = read.date.map(|day| format!("by value date, at the end of {day}:\n")).unwrap_or_default();
-    context.out.rows(&columns, TotalsBody::new(&prefix, &read), || title + &text(&prefix, &read.totals));
+    context.out.rows(&columns, TotalsBody::new(&prefix, &read), || totals_text(&prefix, at, &read));
     Ok(())
+}
+
+fn totals_text(prefix: &ReportPrefix, at: Option<When>, TotalsAt { height, date, totals }: &TotalsAt) -> String {
+    let title = match (at, date) {
+        (_, Some(day)) => format!("by value date, at the end of {day}:\n"),
+        (Some(When::Time(_)), None) => format!("by commit, through block {height}:\n"),
+        _ => String::new(),
+    };
+    if !totals.rows().is_empty() {
+        return title + &text(prefix.start(), totals);
+    }
+    let names = prefix.patterns().join(" or ");
+    if at.is_some() && date.is_none() {
+        format!("no account matched {names} at block {height}; {BY_COMMIT}")
+    } else {
+        format!("{title}no account matches {names}")
+    }
 }
 
 /// `attest`.
@@ -54,7 +78,8 @@ Example:
   bankctl attest customer: --id owed-2026-11
   bankctl receipt owed-2026-11 > owed.txt")]
 pub struct AttestArgs {
-    /// The start of the accounts' names; "" for all accounts.
+    /// Selects the accounts: `customer:`, `sales*`, or '*' for all. Plain `sales` is refused if the ledger has a name
+    /// such as `salestax`, which an attestation cannot leave out.
     #[arg(allow_hyphen_values = true)]
     prefix: String,
     #[command(flatten)]
@@ -62,5 +87,7 @@ pub struct AttestArgs {
 }
 
 pub async fn attest(context: &mut Context, args: AttestArgs) -> Result<(), Failure> {
-    send(context, args.write, DateArg::default(), raftbank_client::attest(prefix(&args.prefix)?)).await
+    let operation = raftbank_client::attest(&args.prefix)?;
+    context.with_spinner(context.node.check_attestation(args.write.id.id.as_deref(), &args.prefix)).await?;
+    send(context, args.write, DateArg::default(), operation).await
 }

@@ -5,9 +5,10 @@ use raftbank_client::bodies::HistoryBody;
 use raftbank_client::{PostingFilter, PostingStream, account};
 
 use super::postings::PostingWriter;
-use crate::args::{SpanArg, number};
+use crate::args::number;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::{LocalArg, SpanArg};
 use crate::output::Format;
 use crate::output::report::ReportOutput;
 
@@ -18,15 +19,17 @@ Includes refused requests, which had no effect on the balance.
 
 Examples:
   bankctl history alice
-  bankctl history alice --limit 20               # the latest 20
+  bankctl history alice --limit 20                 # the latest 20
   bankctl history alice --from -7d
-  bankctl -o jsonl history alice --from 100      # one object per line")]
+  bankctl -o jsonl history alice --from block:100  # one object per line")]
 pub struct HistoryArgs {
     /// The account.
     #[arg(allow_hyphen_values = true)]
     account: String,
     #[command(flatten)]
     span: SpanArg,
+    #[command(flatten)]
+    local: LocalArg,
     /// Show only this many of the latest requests.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u64, 1, { u64::MAX }>)]
     limit: Option<u64>,
@@ -34,8 +37,8 @@ pub struct HistoryArgs {
 
 pub async fn run(context: &mut Context, args: HistoryArgs) -> Result<(), Failure> {
     let account = account(&args.account)?;
-    let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
-    let span = args.span.on(&calendar);
+    let (context, calendar) = context.for_report(args.span.to.as_ref(), args.local).await?;
+    let span = args.span.on(&calendar)?;
     let stream = match args.limit {
         Some(limit) => context.node.newest_postings_stream(account, span, limit).await?,
         None => context.node.postings_stream(account, span, PostingFilter::All).await?,

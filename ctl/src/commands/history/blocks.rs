@@ -10,9 +10,11 @@ use raftbank_ledger::{Block, Entry, Header, Outcome};
 use raftbank_proofs::block_json;
 use serde_json::json;
 
-use crate::args::{SpanArg, height, number};
+use super::node_blocks::NodeBlocks;
+use crate::args::{height, number};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::{LocalArg, SpanArg};
 use crate::output::describe;
 use crate::output::fit::{self, Window};
 use crate::output::{Format, export_line, line, reader_has_gone, shown, table};
@@ -29,6 +31,8 @@ pub struct BlockArgs {
     /// Block height, or `latest`.
     #[arg(allow_hyphen_values = true, value_parser = choice)]
     height: Choice,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +50,7 @@ fn choice(text: &str) -> Result<Choice, String> {
 #[command(after_help = "\
 Examples:
   bankctl blocks --limit 10
-  bankctl blocks --from 10 --to 20
+  bankctl blocks --from block:10 --to block:20
   bankctl blocks --from -1h")]
 pub struct BlocksArgs {
     #[command(flatten)]
@@ -54,6 +58,8 @@ pub struct BlocksArgs {
     /// Only the newest N blocks of the range.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u64, 1, { u64::MAX }>)]
     limit: Option<u64>,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure> {
@@ -65,7 +71,7 @@ pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure
             (context, block)
         }
         Choice::Latest => {
-            let context = context.caught_up(None).await?;
+            let context = context.caught_up(None, args.local).await?;
             (context, node.block(node.status().await?.height).await?)
         }
     };
@@ -75,7 +81,7 @@ pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure
 
 pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failure> {
     if context.out.is_json() {
-        return each(context, args.span, args.limit, |block| export_line(block_json(block))).await;
+        return each(context, &args.span, args.limit, args.local, |block| export_line(block_json(block))).await;
     }
     let out = context.out;
     if out.format == Format::Csv {
@@ -87,7 +93,7 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
             });
             out.result(object, String::new);
         };
-        return each(context, args.span, args.limit, row).await;
+        return each(context, &args.span, args.limit, args.local, row).await;
     }
     let mut title = Some(["HEIGHT", "TIME", "HASH", "TERM", "PROPOSER", "REQUESTS"]);
     let columns = Window::of_stdout().map(|window| window.columns);
@@ -103,26 +109,38 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
             line(text);
         }
     };
-    each(context, args.span, args.limit, show).await
+    let checked = context.caught_up(args.span.to.as_ref().map(|to| to.in_utc), args.local).await;
+    // A person who examines a node without a quorum sees its chain before the error.
+    let listed = list(context, &args.span, args.limit, show).await;
+    checked.and(listed)
 }
 
 /// Calls `show` for each block in `span`, or for its newest `limit`. Stops early if standard output is closed.
 pub async fn each(
-    context: &mut Context,
-    span: SpanArg,
+    context: &Context,
+    span: &SpanArg,
+    limit: Option<u64>,
+    local: LocalArg,
+    show: impl FnMut(&Block),
+) -> Result<(), Failure> {
+    context.caught_up(span.to.as_ref().map(|to| to.in_utc), local).await?;
+    list(context, span, limit, show).await
+}
+
+/// [`each`] of the blocks that the node has.
+async fn list(
+    context: &Context,
+    span: &SpanArg,
     limit: Option<u64>,
     mut show: impl FnMut(&Block),
 ) -> Result<(), Failure> {
-    let (context, calendar) = context.for_report(span.to.as_ref()).await?;
-    let span = span.on(&calendar);
-    let mut from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
-    let mut to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
-    if let Some(limit) = limit {
-        let Some(heights) = heights(&context.node, from, to).await? else { return Ok(()) };
-        from = When::Height(heights.end.saturating_sub(limit).max(heights.start));
-        to = Some(When::Height(heights.end - 1));
-    }
-    let mut blocks = context.node.blocks(from, to).await?;
+    let calendar = context.node.calendar().await?;
+    let span = span.on(&calendar)?;
+    let from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
+    let to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
+    let Some(Range { start, end }) = heights(&context.node, from, to).await? else { return Ok(()) };
+    let start = limit.map_or(start, |limit| end.saturating_sub(limit).max(start));
+    let mut blocks = NodeBlocks::open(context.node.clone(), start..=end - 1).await?;
     while !reader_has_gone()
         && let Some(block) = blocks.next().await?
     {

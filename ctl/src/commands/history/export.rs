@@ -6,12 +6,12 @@ use raftbank_client::journal::AccountTypes;
 use raftbank_proofs::block_json;
 
 use super::blocks;
-use crate::args::SpanArg;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::{LocalArg, SpanArg};
 use crate::output::csv;
 use crate::output::report::{INCOMPLETE, ReportOutput};
-use crate::output::{Format, Out, export_line, line, note};
+use crate::output::{Format, Out, export_line, line};
 
 /// The export formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -39,13 +39,15 @@ pub struct ExportArgs {
     /// Export format.
     #[arg(long, value_enum, default_value = "chain")]
     format: ExportFormat,
-    /// For hledger and beancount: give the accounts that start with PREFIX the type asset, liability, equity, income or
-    /// expense, and use accountants' signs. Repeatable; the longest prefix wins. Other accounts are liabilities, and
-    /// `world` is an asset.
+    /// For hledger and beancount: give the accounts under PREFIX the type asset, liability, equity, income or expense,
+    /// and use accountants' signs. `sales` covers `sales:eu`, but only `sales*` covers `salestax`. Repeatable; the
+    /// longest prefix wins. Other accounts are liabilities, and `world` is an asset.
     #[arg(long, value_name = "PREFIX=TYPE", allow_hyphen_values = true)]
     account_type: Vec<String>,
     #[command(flatten)]
     span: SpanArg,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure> {
@@ -53,14 +55,14 @@ pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure>
     let format = match args.format {
         ExportFormat::Chain => {
             types.require_empty()?;
-            return chain(context, args.span).await;
+            return chain(context, args.span, args.local).await;
         }
         ExportFormat::Hledger => JournalFormat::Hledger,
         ExportFormat::Beancount => JournalFormat::Beancount,
         ExportFormat::Csv => JournalFormat::Csv,
     };
-    let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
-    let span = args.span.on(&calendar);
+    let (context, calendar) = context.for_report(args.span.to.as_ref(), args.local).await?;
+    let span = args.span.on(&calendar)?;
     let mut journal = context.node.journal_stream(format, span, csv::audience()).await?.with_account_types(types)?;
     // A journal is text, whatever the output format.
     let out = Out::new(if format == JournalFormat::Csv { Format::Csv } else { Format::Table });
@@ -75,16 +77,12 @@ pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure>
         Ok(())
     };
     let result = write.await;
-    report.finish(result).await?;
-    for warning in &journal.warnings() {
-        note(&format!("warning: {warning}"));
-    }
-    Ok(())
+    report.finish(result).await
 }
 
-async fn chain(context: &mut Context, span: SpanArg) -> Result<(), Failure> {
+async fn chain(context: &Context, span: SpanArg, local: LocalArg) -> Result<(), Failure> {
     let mut has_begun = false;
-    let result = blocks::each(context, span, None, |block| {
+    let result = blocks::each(context, &span, None, local, |block| {
         has_begun = true;
         export_line(block_json(block));
     })

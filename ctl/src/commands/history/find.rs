@@ -1,18 +1,15 @@
-//! `find`: payments by memo, account, amount, metadata and day.
+//! `find`: payments and other requests by memo, account, amount, metadata and day.
 
 use clap::Args;
-use raftbank_api::{ApiError, codes};
 use raftbank_client::bodies::{EntryBody, NewMetadata, PaymentBody};
 use raftbank_client::journal::CsvWriter;
-use raftbank_client::{
-    Moved, NodeClient, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, account, money, request_id,
-};
-use raftbank_ledger::{Operation, Outcome, RequestId};
+use raftbank_client::{Moved, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, account, money};
 use serde_json::{Value, json};
 
-use crate::args::{SpanArg, pair};
+use crate::args::pair;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::{LocalArg, SpanArg};
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
 use crate::output::{Format, note, to_object};
@@ -21,15 +18,17 @@ use crate::output::{csv, describe};
 /// `find`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
+With TEXT or --meta, the requests that moved no money follow the payments: holds, refusals and opened accounts.
+
 Examples:
   bankctl find rent
   bankctl find --amount 12.50 --from 2026-11-01 --to 2026-11-30
   bankctl find --account shop order-17
-  bankctl find --meta order=17               # also holds and accounts with this pair
+  bankctl find --meta order=17
   bankctl find --by kim                      # payments requested by kim")]
 pub struct FindArgs {
-    /// Words to find in the memo or id (case-insensitive), an amount such as '15.07 EUR' or '$15.07', a reference such as
-    /// '#3002', or KEY:VALUE.
+    /// Words to find in an id, an account's name, a memo or a metadata value (case-insensitive), an amount such as
+    /// '15.07 EUR' or '$15.07', a reference such as '#3002', or KEY:VALUE.
     #[arg(allow_hyphen_values = true)]
     text: Option<String>,
     /// Only payments from or to this account.
@@ -43,15 +42,19 @@ pub struct FindArgs {
     meta: Vec<(String, String)>,
     #[command(flatten)]
     span: SpanArg,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
+    if args.text.as_deref().is_some_and(|text| text.trim().is_empty()) {
+        return Err(Failure::usage("bad_argument", "the text to find is empty; to list all payments, leave it out"));
+    }
     let account = args.account.as_deref().map(account).transpose()?;
     args.amount.as_deref().map_or(Ok(()), money::check)?;
     NewMetadata(args.meta.clone()).check()?;
-    let (context, calendar) = context.for_report(args.span.to.as_ref()).await?;
-    let span = args.span.on(&calendar);
-    let id = args.text.as_deref().and_then(|text| request_id(text.trim().trim_start_matches('#')).ok());
+    let (context, calendar) = context.for_report(args.span.to.as_ref(), args.local).await?;
+    let span = args.span.on(&calendar)?;
     // Here the global `--by` selects whose payments are wanted.
     let text = args.text.unwrap_or_default().to_lowercase();
     let author = context.by.clone();
@@ -64,32 +67,6 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     if is_empty && context.out.format != Format::Jsonl {
         note("no matching payments");
     }
-    if let Some(id) = id
-        && let Err(error) = point_to_other_matches(&context.node, &id).await
-        && error.code != codes::UNKNOWN_REQUEST
-    {
-        note(&format!("warning: could not check whether {id} is a hold or a declined payment: {}", error.message));
-    }
-    Ok(())
-}
-
-/// The search lists only money that has moved, so it misses a hold or a declined payment even if given its id. It
-/// does not look at account names either.
-async fn point_to_other_matches(node: &NodeClient, id: &RequestId) -> Result<(), ApiError> {
-    if let Ok(name) = account(id.as_str())
-        && node.assets(&[&name]).await?.1[0].is_some()
-    {
-        note(&format!("{name} is an account. For its payments, run: bankctl find --account {name}"));
-    }
-    let entry = node.local_entry(id).await?.entry;
-    let is_hold = entry.request.id != *id || matches!(entry.request.operation, Operation::Pending { .. });
-    let what = match entry.outcome {
-        Outcome::Refused(why) => format!("was declined ({why}), so no money moved"),
-        _ if is_hold => "is a hold".to_owned(),
-        _ if !entry.request.operation.moves_money() => "is a request that moved no money".to_owned(),
-        _ => return Ok(()),
-    };
-    note(&format!("{id} {what}. For the details, run: bankctl show {id}"));
     Ok(())
 }
 

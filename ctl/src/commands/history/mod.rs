@@ -4,6 +4,7 @@ pub mod account;
 pub mod blocks;
 pub mod export;
 pub mod find;
+pub mod node_blocks;
 pub mod postings;
 pub mod show;
 pub mod statement;

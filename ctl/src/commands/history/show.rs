@@ -9,6 +9,7 @@ use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus, RequestId};
 
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::LocalArg;
 use crate::output::describe;
 use crate::output::{Format, progress};
 
@@ -25,16 +26,16 @@ pub struct ShowArgs {
     /// The request id.
     #[arg(allow_hyphen_values = true)]
     id: String,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let id = request_id(&args.id)?;
-    let read = async {
-        let (details, calendar) =
-            tokio::try_join!(context.with_spinner(context.node.details(&id)), context.node.calendar())?;
-        context.node.show_with_progress(details, progress("blocks")).await.map(|shown| (shown, calendar))
-    };
-    let (context, ((shown, since), calendar)) = context.look_up(read).await?;
+    let context = context.caught_up(None, args.local).await?;
+    let (details, calendar) =
+        tokio::try_join!(context.with_spinner(context.node.details(&id)), context.node.calendar())?;
+    let (shown, since) = context.node.show_with_progress(details, progress("blocks")).await?;
     let resolved = context.node.resolved(&shown.found).await?;
     let mut lines = resolved.lines();
     retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
@@ -46,14 +47,7 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     }
     let day = listed_day(&resolved.entry, resolved.time_ms, calendar.day_of(resolved.time_ms));
     let caveats = amount_caveats(&resolved.entry, &lines);
-    context.out.result(body, || {
-        let text = text_of(&shown, &summary, &caveats, day, &describe::inherited(&resolved));
-        if context.out.stale {
-            text + "\nnote     possibly stale: a later refund, capture or void may be missing"
-        } else {
-            text
-        }
-    });
+    context.out.result(body, || text_of(&shown, &summary, &caveats, day, &describe::inherited(&resolved)));
     Ok(())
 }
 

@@ -7,9 +7,10 @@ use raftbank_client::bodies::StatementBody;
 use raftbank_client::{Calendar, PostingFilter, PostingStream, Span, StatementHeader, StatementPage, account};
 
 use super::postings::PostingWriter;
-use crate::args::{SpanArg, number};
+use crate::args::number;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::{LocalArg, SpanArg};
 use crate::output::report::ReportOutput;
 use crate::output::{Format, note};
 
@@ -23,7 +24,7 @@ The postings are reconciled with the node's balance; a mismatch exits with code 
 
 Examples:
   bankctl statement alice --from 2026-11-01 --to 2026-11-30
-  bankctl statement alice --from 100 --to 250       # block heights
+  bankctl statement alice --from block:100 --to block:250
   bankctl statement alice --limit 100               # the first page; continue with --after
   bankctl -o csv statement alice > alice.csv        # for a spreadsheet")]
 pub struct StatementArgs {
@@ -32,6 +33,8 @@ pub struct StatementArgs {
     account: String,
     #[command(flatten)]
     span: SpanArg,
+    #[command(flatten)]
+    local: LocalArg,
     /// Print a page of this many movements, at most 10,000, instead of the whole statement.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<usize, 1, PAGE_ROWS_MAX>)]
     limit: Option<usize>,
@@ -56,8 +59,8 @@ struct PageBounds {
 
 pub async fn run(context: &mut Context, args: StatementArgs) -> Result<(), Failure> {
     let account = account(&args.account)?;
-    let (Context { node, out, .. }, calendar) = context.for_report(args.span.to.as_ref()).await?;
-    let span = args.span.on(&calendar);
+    let (Context { node, out, .. }, calendar) = context.for_report(args.span.to.as_ref(), args.local).await?;
+    let span = args.span.on(&calendar)?;
     let Some(limit) = args.limit else {
         let stream = node.postings_stream(account, span, PostingFilter::Movements).await?;
         let mut report = ReportOutput::new(out, "rows");

@@ -10,14 +10,13 @@ use raftbank_frontend::turnover::count_accounts;
 use raftbank_frontend::words::counted;
 use raftbank_ledger::{Asset, Balance};
 
-use crate::args::SpanArg;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::{LocalArg, Moment, SpanArg, day};
 use crate::output::csv;
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
 use crate::output::{Format, progress};
-use crate::typed::{Moment, day};
 
 /// `turnover`.
 #[derive(Clone, Debug, Args)]
@@ -30,7 +29,7 @@ Examples:
   bankctl turnover --account shop --group month
   bankctl -o csv turnover --account customer:ada --group counterpart")]
 pub struct TurnoverArgs {
-    /// The start of the accounts' names; "" for all accounts.
+    /// Selects the accounts: `sales` covers `sales:eu`, `sales*` also `salestax`, and '*' all accounts.
     #[arg(allow_hyphen_values = true, required_unless_present = "account")]
     prefix: Option<String>,
     /// Exactly this account, in place of a prefix.
@@ -45,6 +44,8 @@ pub struct TurnoverArgs {
     /// One row for each account, day, month or counterpart. Only accounts have an opening and a closing balance.
     #[arg(long, value_name = "GROUP", default_value = "account", value_parser = group)]
     group: TurnoverGroup,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 fn group(name: &str) -> Result<TurnoverGroup, &'static str> {
@@ -54,8 +55,8 @@ fn group(name: &str) -> Result<TurnoverGroup, &'static str> {
 pub async fn run(context: &mut Context, args: TurnoverArgs) -> Result<(), Failure> {
     let only = args.account.as_deref().map(account).transpose()?;
     let prefix = prefix(args.account.as_deref().or(args.prefix.as_deref()).unwrap_or_default())?;
-    let (context, calendar) = context.for_report(None).await?;
-    let span = SpanArg { from: args.from, to: args.to }.on(&calendar);
+    let (context, calendar) = context.for_report(None, args.local).await?;
+    let span = SpanArg { from: args.from, to: args.to }.on(&calendar)?;
     let mut report = TurnoverReport::new(prefix, span, args.group, &calendar)?;
     if let Some(only) = &only {
         // An account that does not exist is an error, and not an empty report.
@@ -86,9 +87,9 @@ async fn write(
     match format {
         Format::Table => {
             let from = report.from.map_or("the start".to_owned(), |day| day.to_string());
-            let whose = match (&frame.account, report.prefix.as_str()) {
-                (Some(account), _) => format!("account {account}"),
-                (None, prefix) => format!("{prefix}* ({})", counted(count, "account")),
+            let whose = match &frame.account {
+                Some(account) => format!("account {account}"),
+                None => format!("{} ({})", report.prefix.patterns().join(" and "), counted(count, "account")),
             };
             output.text += &format!("{whose}, by value date, from {from} through {}:\n", report.to);
         }

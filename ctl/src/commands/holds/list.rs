@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::LocalArg;
 use crate::output::csv;
 use crate::output::report::ReportOutput;
 use crate::output::{Format, note, table, to_object};
@@ -26,11 +27,13 @@ pub struct HoldsArgs {
     /// Only holds from or to this account.
     #[arg(allow_hyphen_values = true)]
     account: Option<String>,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn run(context: &mut Context, args: HoldsArgs) -> Result<(), Failure> {
     let account = args.account.as_deref().map(account).transpose()?;
-    let context = context.caught_up(None).await?;
+    let context = context.caught_up(None, args.local).await?;
     if context.out.format == Format::Table {
         return print_table(&context, account.as_ref()).await;
     }

@@ -8,9 +8,10 @@ use raftbank_frontend::words::counted;
 use raftbank_proofs::Checkpoint;
 
 use crate::args::height;
-use crate::context::Context;
+use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
 use crate::files;
+use crate::moment::LocalArg;
 
 /// `checkpoint`.
 #[derive(Clone, Debug, Args)]
@@ -26,12 +27,17 @@ pub struct CheckpointArgs {
     /// Wait for a checkpoint that covers this block height.
     #[arg(long, value_name = "HEIGHT", allow_hyphen_values = true, value_parser = height)]
     min_height: Option<u64>,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn run(context: &mut Context, args: CheckpointArgs) -> Result<(), Failure> {
     let size_min = args.min_height.map_or(0, |height| height.saturating_add(1));
-    let (checkpoint, is_current) = context.with_spinner(context.node.current_checkpoint(size_min)).await?;
-    let context = if is_current { context.clone() } else { context.stale().await? };
+    let (context, checkpoint) = if args.local.local {
+        (context.stale().await?, context.with_spinner(context.node.newest_checkpoint(size_min)).await?)
+    } else {
+        (context.clone(), context.with_spinner(context.node.current_checkpoint(size_min)).await.map_err(suggest_local)?)
+    };
     let body = CheckpointBody::from(&checkpoint);
     context.out.file(&body, &body.note);
     Ok(())

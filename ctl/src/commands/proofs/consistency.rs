@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, not_valid, unproven};
+use crate::moment::LocalArg;
 
 /// `consistency`.
 #[derive(Clone, Debug, Args)]
@@ -33,6 +34,8 @@ pub struct ConsistencyArgs {
     /// Keys file of the members and witnesses that must have signed both checkpoints.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
+    #[command(flatten)]
+    local: LocalArg,
 }
 
 pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Failure> {
@@ -48,8 +51,7 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
         };
         return Err(with_history_check(&context.node, &old.head, new, keys.as_ref(), failure).await);
     }
-    let freshness =
-        if args.new.is_none() { Some(context.with_spinner(context.node.try_catch_up()).await) } else { None };
+    let context = if args.new.is_none() { context.caught_up(None, args.local).await? } else { context.clone() };
     let new = match &args.new {
         None => newest_after(&context.node, &old.head).await?,
         Some(path) => {
@@ -68,8 +70,6 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
         return Err(with_history_check(&context.node, &old.head, Some(new), keys.as_ref(), failure).await);
     }
     let proof = extends(&context.node, &old.head, new).await?;
-    let context =
-        if freshness.is_some_and(|freshness| freshness.is_stale()) { context.stale().await? } else { context.clone() };
     let Head { size, root, .. } = &proof.new.head;
     let text = proof.to_string();
     let object = json!({ "old_size": old.head.size, "size": size, "root": root.to_string(), "proof": text });

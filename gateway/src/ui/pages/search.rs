@@ -116,7 +116,7 @@ impl Matches {
         let exact_id = self.exact.as_ref().map(|(_, exact)| &exact.entry.request.id);
         let is_exact = |row: &Moved| exact_id == Some(&row.entry.request.id);
         let sees = |account: &Account| rights.sees(account);
-        let is_tagged = |row: &Moved| Matcher::new(&self.metadata_query).restricted(&sees, false).matches_row(row);
+        let is_tagged = |row: &Moved| Matcher::new(&self.metadata_query).restricted(&sees).matches_row(row);
         if let Some(page) = &mut self.tagged {
             page.rows.retain(|row| !is_exact(row));
         }
@@ -250,7 +250,7 @@ async fn fold_captured_holds(visitor: &Visitor, rows: &mut Vec<Row>, queries: &[
             let client = visitor.caller.client();
             let mut capture = client.resolved(&client.look_up_entry(&row.summary.ended_by[0]).await?).await?;
             rights.redact_control(&mut capture.entry.request);
-            if queries.iter().any(|query| Matcher::new(query).restricted(&sees, false).matches_row(&capture)) {
+            if queries.iter().any(|query| Matcher::new(query).restricted(&sees).matches_row(&capture)) {
                 continue;
             }
         }

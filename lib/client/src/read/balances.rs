@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::{ApiError, FailKind, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 
+use crate::when::BY_COMMIT;
 use crate::{Accounts, NodeClient, Span};
 
 /// All accounts, and the sum of their balances for each asset, which is always 0.
@@ -56,7 +57,8 @@ impl NodeClient {
             // `world` always exists, but has no row before its first use.
             None if account.is_world() => AccountState::new(self.asset_of(account, None).await?, 0),
             None => {
-                let message = format!("account {account} did not exist at that point");
+                let rule = if matches!(at, When::Day(_)) { String::new() } else { format!("; {BY_COMMIT}") };
+                let message = format!("account {account} did not exist at that point{rule}");
                 return Err(ApiError::new(FailKind::Refused, "unknown_account", message));
             }
         };

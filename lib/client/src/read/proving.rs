@@ -26,17 +26,11 @@ impl NodeClient {
         Ok(checkpoint)
     }
 
-    /// A checkpoint that covers every write acknowledged before the call, and true. Without a quorum, the newest one
-    /// that this node has, and false. Either has at least `size_min` blocks.
-    pub async fn current_checkpoint(&self, size_min: u64) -> Result<(Checkpoint, bool), ApiError> {
-        if let Ok(height) = self.newest_height().await {
-            check_height(size_min.saturating_sub(1), height)?;
-            match self.newest_checkpoint(height.saturating_add(1).max(size_min)).await {
-                Err(error) if error.kind == FailKind::NotExecuted && size_min <= height => {}
-                checkpoint => return Ok((checkpoint?, true)),
-            }
-        }
-        Ok((self.newest_checkpoint(size_min).await?, false))
+    /// A checkpoint of at least `size_min` blocks that covers every write acknowledged before the call.
+    pub async fn current_checkpoint(&self, size_min: u64) -> Result<Checkpoint, ApiError> {
+        let height = self.newest_height().await?;
+        check_height(size_min.saturating_sub(1), height)?;
+        self.newest_checkpoint(height.saturating_add(1).max(size_min)).await
     }
 
     /// The latest checkpoint, once it covers this block and a quorum of the current voters has signed it.

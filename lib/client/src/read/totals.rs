@@ -1,11 +1,13 @@
 //! Sums of the balances under a prefix: read, or attested in the chain.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, When, Written};
-use raftbank_ledger::{Attestation, Day, Entry, NameError, Operation, Prefix, Totals};
+use raftbank_api::{AccountQuery, ApiError, FailKind, NodeReply, NodeRequest, When, Written, codes};
+use raftbank_ledger::{Account, Attestation, Day, Entry, Operation, Totals};
 
-use crate::NodeClient;
 use crate::input::names::usage_error;
 use crate::transport::{answer, damaged};
+use crate::{NodeClient, ReportPrefix};
+
+const EMPTY_PREFIX: &str = "the prefix is empty; for all accounts, write '*'";
 
 /// The result of [`NodeClient::totals`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,22 +20,28 @@ pub struct TotalsAt {
     pub totals: Totals,
 }
 
-/// Reads the start of account names.
+/// Reads the prefix of a report.
+///
+/// # Errors
+/// `bad_name`, also if it is empty.
+pub fn prefix(text: &str) -> Result<ReportPrefix, ApiError> {
+    if text.is_empty() {
+        return Err(usage_error("bad_name", EMPTY_PREFIX));
+    }
+    parse(text)
+}
+
+fn parse(text: &str) -> Result<ReportPrefix, ApiError> {
+    ReportPrefix::parse(text).map_err(|error| usage_error("bad_name", format!("invalid prefix: {error}")))
+}
+
+/// The operation that attests the totals of all names that start like this prefix. Before it is sent,
+/// [`NodeClient::check_attestation`] makes sure that these are the prefix's accounts.
 ///
 /// # Errors
 /// `bad_name`.
-pub fn prefix(text: &str) -> Result<Prefix, ApiError> {
-    Prefix::parse(text).map_err(|error| match error {
-        NameError::Character { found: '*', .. } => {
-            usage_error("bad_name", "write the prefix without `*`, as in customer:")
-        }
-        error => usage_error("bad_name", format!("invalid prefix: {error}")),
-    })
-}
-
-/// The operation that attests the totals under a prefix.
-pub fn attest(prefix: Prefix) -> Operation {
-    Operation::Attest(Box::new(Attestation::new(prefix)))
+pub fn attest(prefix: &str) -> Result<Operation, ApiError> {
+    Ok(Operation::Attest(Box::new(Attestation::new(parse(prefix)?.start().clone()))))
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -42,7 +50,7 @@ impl NodeClient {
     /// before the call. For `progress` see [`NodeClient::accounts_at`].
     pub async fn totals(
         &self,
-        prefix: &Prefix,
+        prefix: &ReportPrefix,
         at: Option<When>,
         progress: impl FnMut(u64, u64),
     ) -> Result<TotalsAt, ApiError> {
@@ -53,7 +61,7 @@ impl NodeClient {
     /// The same without asking the quorum. The node must have applied block `height_min`.
     pub async fn local_totals(
         &self,
-        prefix: &Prefix,
+        prefix: &ReportPrefix,
         at: Option<When>,
         height_min: u64,
         progress: impl FnMut(u64, u64),
@@ -63,6 +71,45 @@ impl NodeClient {
         let (height, totals) = answer!(reply, NodeReply::Totals { height, totals } => (height, totals))?;
         let date = if let Some(When::Day(number)) = at { Day::of_number(number) } else { None };
         Ok(TotalsAt { height, date, totals: Totals::decode(&totals).map_err(damaged)? })
+    }
+
+    /// Refuses to attest an empty prefix, or `sales` in a ledger that has an account `salestax`: an attestation sums
+    /// every name that starts with its characters, and cannot leave one out. A recorded `id` may always be retried.
+    pub async fn check_attestation(&self, id: Option<&str>, prefix: &str) -> Result<(), ApiError> {
+        let doubt = if prefix.is_empty() {
+            EMPTY_PREFIX.to_owned()
+        } else if let Some(other) = self.longer_name(&parse(prefix)?).await? {
+            format!(
+                "an attestation of {prefix} would also sum {other}; write {prefix}: to leave it out, or '{prefix}*'"
+            )
+        } else {
+            return Ok(());
+        };
+        if let Some(id) = id {
+            match self.find(id).await {
+                Err(error) if error.code == codes::UNKNOWN_REQUEST => {}
+                found => return found.map(drop),
+            }
+        }
+        Err(usage_error("bad_name", doubt))
+    }
+
+    /// An account that has the prefix's characters but is not under it.
+    async fn longer_name(&self, prefix: &ReportPrefix) -> Result<Option<Account>, ApiError> {
+        if !prefix.is_whole_word() {
+            return Ok(None);
+        }
+        // Such names sort before or after all those with the colon, and `~` sorts after any character of a name.
+        for after in [prefix.to_string(), format!("{prefix}:~")] {
+            let query =
+                AccountQuery { after, patterns: vec![format!("{prefix}*")], limit: 1, ..AccountQuery::default() };
+            if let Some((account, _)) = self.account_page(query).await?.rows.pop()
+                && !prefix.matches(&account)
+            {
+                return Ok(Some(account));
+            }
+        }
+        Ok(None)
     }
 
     /// The entry of a committed attestation. Its totals are what the caller asked for, so a failure to read them counts

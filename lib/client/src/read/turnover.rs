@@ -3,19 +3,19 @@
 use raftbank_api::{
     ApiError, NodeReply, NodeRequest, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverSums, When, codes,
 };
-use raftbank_ledger::{Asset, Balance, Day, Prefix};
+use raftbank_ledger::{Asset, Balance, Day};
 use raftbank_query::wire;
 
 use crate::input::names::usage_error;
 use crate::transport::{answer, damaged};
-use crate::{Calendar, NodeClient, Span};
+use crate::{Calendar, NodeClient, ReportPrefix, Span};
 
 /// Selects a turnover.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TurnoverReport {
-    /// The start of the accounts' names.
-    pub prefix: Prefix,
+    /// Selects the accounts.
+    pub prefix: ReportPrefix,
     /// Unless it is empty, the accounts must also match one of these: a name, or a prefix and `*`.
     pub patterns: Vec<String>,
     /// The first value date; `None` for the start of the ledger.
@@ -31,7 +31,7 @@ impl TurnoverReport {
     ///
     /// # Errors
     /// `bad_range`: an end of the span is a time or a height.
-    pub fn new(prefix: Prefix, span: Span, group: TurnoverGroup, calendar: &Calendar) -> Result<Self, ApiError> {
+    pub fn new(prefix: ReportPrefix, span: Span, group: TurnoverGroup, calendar: &Calendar) -> Result<Self, ApiError> {
         let day = |end: When| {
             let day = if let When::Day(number) = end { Day::of_number(number) } else { None };
             day.ok_or_else(|| usage_error("bad_range", "a turnover goes by value date: give days such as 2026-11-30"))

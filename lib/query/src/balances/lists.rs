@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use raftbank_api::{AccountsReply, NodeReply, When};
-use raftbank_ledger::{Account, AccountSnapshot, AccountState, Day, Prefix, Totals, accounts_named};
+use raftbank_ledger::{Account, AccountSnapshot, AccountState, Day, Totals, accounts_named};
 
 use super::booked;
 use crate::blocks::decoded;
@@ -11,7 +11,7 @@ use crate::day::local_heights;
 use crate::sink::step;
 use crate::source::visit;
 use crate::span::{Bounds, Span};
-use crate::{Error, Position, Sink, Source, listing};
+use crate::{Error, Position, ReportPrefix, Sink, Source, listing};
 
 /// A point in the chain.
 #[derive(Clone, Copy)]
@@ -98,7 +98,7 @@ pub fn accounts_at(
 ) -> Result<NodeReply, Error> {
     let (point, height) = resolve(source, at)?;
     let newer = newer_names(source, known, height)?;
-    let names = sorted(known, &newer, &Prefix::default());
+    let names = sorted(known, &newer, &ReportPrefix::default());
     let rows = (0..)
         .zip(&names)
         .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, point)));
@@ -116,14 +116,14 @@ pub fn accounts_at(
 pub fn totals_at(
     source: &impl Source,
     known: &AccountSnapshot,
-    prefix: &Prefix,
+    prefix: &str,
     at: When,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let (point, height) = resolve(source, at)?;
     let newer = newer_names(source, known, height)?;
     let mut totals = Totals::default();
-    let names = sorted(known, &newer, prefix);
+    let names = sorted(known, &newer, &ReportPrefix::parse(prefix)?);
     for (done, account) in (0..).zip(&names) {
         step(sink, done, names.len() as u64)?;
         if let Some(state) = state(source, account, point)? {
@@ -148,7 +148,7 @@ fn newer_names(source: &impl Source, known: &AccountSnapshot, height: u64) -> Re
     Ok(newer)
 }
 
-fn sorted<'a>(known: &'a AccountSnapshot, newer: &'a [Account], prefix: &Prefix) -> Vec<&'a Account> {
+fn sorted<'a>(known: &'a AccountSnapshot, newer: &'a [Account], prefix: &ReportPrefix) -> Vec<&'a Account> {
     let all = known.rows().map(|(account, _)| account).chain(newer);
     let mut names: Vec<&Account> = all.filter(|account| prefix.matches(account)).collect();
     names.sort_unstable();

@@ -150,7 +150,7 @@ pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &im
     Ok((ReportRows::Payments { rows, blocks }, next))
 }
 
-/// The requests with the search's metadata that moved no money, such as holds and opened accounts.
+/// The requests with the search's text and metadata that moved no money, such as holds and opened accounts.
 pub fn other_requests(
     source: &impl Source,
     bounds: Bounds,
@@ -161,11 +161,16 @@ pub fn other_requests(
     let mut budget = Budget::new(page.limit, sink);
     let mut rows = Vec::new();
     let mut next = None;
-    let Some(pair) = plan.pair else { return Ok((ReportRows::OtherRequests(rows), None)) };
+    let candidates = match (plan.pair, &plan.account) {
+        (Some(pair), _) => Candidates::Metadata(pair),
+        (None, _) if page.text.is_empty() => return Ok((ReportRows::OtherRequests(rows), None)),
+        (None, Some(account)) => Candidates::Account(account),
+        (None, None) => Candidates::All,
+    };
     let query = SearchQuery { author: page.author.clone(), ..plan.query };
     let heights = local_heights(source, bounds)?;
     let blocks = Bounds { start: heights.start, end: heights.end, days: None, ..bounds };
-    let walk = Walk { source, candidates: Candidates::Metadata(pair), bounds: blocks, by_date: false };
+    let walk = Walk { source, candidates, bounds: blocks, by_date: false };
     walk.run(SortKey::of(page.cursor), |key, _| {
         if budget.is_spent() || budget.is_full() {
             next = Some(key.cursor(0));

@@ -12,7 +12,7 @@ use raftbank_api::{
     ACCOUNT_ROWS_MAX, AccountQuery, ApiError, FailKind, NodeReply, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
     TurnoverReply, TurnoverSums, UNSUPPORTED, When,
 };
-use raftbank_ledger::{Account, AccountSnapshot, Asset, Balance, Day, Prefix};
+use raftbank_ledger::{Account, AccountSnapshot, Asset, Balance, Day};
 
 use self::counterparts::Counterparts;
 use self::groups::{Flow, Groups};
@@ -20,7 +20,7 @@ use crate::balances::balance_before;
 use crate::sink::check_connected;
 use crate::span::{Bounds, Span};
 use crate::wire::asset_row;
-use crate::{Error, Mention, Position, Sink, Source};
+use crate::{Error, Mention, Position, ReportPrefix, Sink, Source};
 
 /// The fewest accounts of a batch. Each batch costs a pass over all names.
 const BATCH_ACCOUNTS_MIN: usize = 1_024;
@@ -38,7 +38,7 @@ pub fn turnover(
     let height = query.height.unwrap_or(known.height);
     ApiError::unless_reached(known.height, height).map_err(Error::Rejected)?;
     let span = Span { from: query.from.map(When::Day), to: Some(When::Day(query.to)) };
-    let prefix = Prefix::parse(&query.prefix)?;
+    let prefix = ReportPrefix::parse(&query.prefix)?;
     let limit = query.limit.clamp(1, TURNOVER_ROWS_MAX) as usize;
     // One more row shows whether another page follows.
     let scan = Scan { source, sink, known, query, prefix, bounds: span.bounds(source, height)?, rows_max: limit + 1 };
@@ -98,7 +98,7 @@ struct Scan<'a, S, K> {
     sink: &'a K,
     known: &'a AccountSnapshot,
     query: &'a TurnoverQuery,
-    prefix: Prefix,
+    prefix: ReportPrefix,
     bounds: Bounds,
     rows_max: usize,
 }

@@ -12,8 +12,7 @@ use raftbank_client::ledger::{Attestation, Day, Totals};
 use raftbank_client::{prefix, request_id};
 use serde::Deserialize;
 
-use crate::api::totals::read;
-use crate::api::write::Write;
+use crate::api::totals::{attestation, read};
 use crate::app::App;
 use crate::rights::Role;
 use crate::ui::pages::proofs::buttons;
@@ -45,7 +44,7 @@ pub fn section(visitor: &Visitor, day: Day) -> Markup {
         p { "Sum a group of accounts, such as what customers are owed. An attestation records the current totals in "
             "the ledger, with a receipt for auditors." }
         form.inline action="/totals" {
-            label { "Names that start with" input name="prefix" placeholder="customer:" maxlength="64"; }
+            label { "Prefix" input name="prefix" placeholder="customer:" maxlength="65"; }
             button name="at" value=(day) { "Totals on " (day) }
             button { @if rights.has(Role::Operate) { "Attest…" } @else { "Totals now" } }
         }
@@ -78,15 +77,17 @@ fn table(totals: &Totals) -> Markup {
 }
 
 async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup, ErrorPage> {
-    let prefix = prefix(form.prefix.trim())?;
+    // The heading shows what a blank field selects.
+    let prefix = prefix(if form.prefix.trim().is_empty() { "*" } else { form.prefix.trim() })?;
     let day = date_field(&form.at)?;
     let sums =
         read(&visitor.caller, &prefix, day.map(|day| visitor.calendar.until_now(When::Day(day.number())))).await?;
-    let may_attest = visitor.caller.token.rights.check_attest(&prefix).is_ok();
+    let may_attest = visitor.caller.token.rights.check_attest(prefix.start()).is_ok();
     let body = html! {
         section.card {
             h2 {
-                "Totals of " (accounts_under(&prefix))
+                "Totals of " @if prefix.is_whole_word() { span.name { (prefix) } " and " span.name { (prefix) ":*" } }
+                @else { (accounts_under(prefix.start())) }
                 @if let Some(day) = sums.date { " at the end of " time { (day) } } @else { " now" }
             }
             (table(&sums.totals))
@@ -95,7 +96,7 @@ async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup
             p { "When you attest, every node sums these accounts again. The result is recorded permanently under your "
                 "token's name. Its receipt shows these rows, so a row with few accounts discloses their balances." }
             (guard(&visitor))
-            (hidden(&[("id", &fresh_id(&visitor)), ("prefix", prefix.as_str())]))
+            (hidden(&[("id", &fresh_id(&visitor)), ("prefix", &prefix.to_string())]))
             div.row { button.main { "Attest" } a href="/month-end" { "Cancel" } }
         } }
     };
@@ -103,7 +104,6 @@ async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup
 }
 
 async fn attest(Submitted(visitor, form): Submitted<TotalsForm>) -> Result<Redirect, ErrorPage> {
-    let operation = raftbank_client::attest(prefix(&form.prefix)?);
-    Write::control(&visitor.caller, request_id(&form.id)?, operation)?.send().await?;
+    attestation(&visitor.caller, request_id(&form.id)?, &form.prefix).await?.send().await?;
     Ok(Redirect::to(&url("/request", &[("id", &form.id)])))
 }

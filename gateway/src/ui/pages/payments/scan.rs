@@ -132,7 +132,7 @@ impl Scan {
             let Filter { text, author, .. } = self.filter.clone();
             let query = SearchQuery { text, author, ..self.tagged.search.query.clone() };
             let sees = |account: &Account| rights.sees(account);
-            let matcher = Matcher::new(&query).restricted(&sees, false);
+            let matcher = Matcher::new(&query).restricted(&sees);
             rows.retain_mut(|row| {
                 rights.redact_control(&mut row.entry.request);
                 rights.sees_row(row) && matcher.matches_row(row)

@@ -5,6 +5,7 @@
 //! resolved is an error, never UTC.
 
 mod calendar;
+mod height;
 mod typed;
 
 use jiff::civil::Date;
@@ -16,9 +17,13 @@ use raftbank_ledger::Day;
 use raftbank_os::time::{TIME_MS_MAX, utc_millis};
 
 pub use self::calendar::Calendar;
+pub use self::height::height;
 
 const EXPECTED: &str = "use a date (2026-11-30, yesterday), a time (18:00, \"2026-11-30 18:00 UTC\"), a relative time \
-                        (-7d) or a block height (120)";
+                        (-7d) or a height (block:120)";
+
+/// Explains why a report at a time lacks a payment that was backdated to before it.
+pub const BY_COMMIT: &str = "a time or a height selects by commit, and a day such as 2026-12-31 by value date";
 
 const ZONES: &str = "use an IANA name, such as Europe/Berlin";
 const OFFSET: &str = "add a UTC offset, such as +01:00";
@@ -57,7 +62,8 @@ impl Span {
 /// Reads a height, a date, a time, or a span back from now.
 ///
 /// # Errors
-/// It is none of these, its time zone is unknown, or a clock change makes it ambiguous.
+/// It is none of these, its time zone is unknown, or it is ambiguous: a number such as `2026`, or a time during a clock
+/// change.
 pub fn when(text: &str) -> Result<When, String> {
     when_on(text, today())
 }
@@ -65,8 +71,11 @@ pub fn when(text: &str) -> Result<When, String> {
 /// [`when`] on a ledger whose date is `today`.
 fn when_on(text: &str, today: Day) -> Result<When, String> {
     let wrong = || format!("{text:?} is not a valid point in time; {EXPECTED}");
-    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return text.parse().map(When::Height).map_err(|_| wrong());
+    if let Some(height) = height(text) {
+        return match height::other_reading(text) {
+            Some(other) => Err(format!("{text} is ambiguous; write block:{height} for the block, or {other}")),
+            None => Ok(When::Height(height)),
+        };
     }
     if let Some(day) = Day::parse(text) {
         return Ok(When::Day(day.number()));

@@ -20,9 +20,6 @@ bodies! {
         signers: Vec<String>,
         /// The checkpoint in its file format.
         note: String,
-        ;
-        /// Present if no quorum responded, so newer blocks may exist.
-        stale: bool,
     }
 
     /// The voters' public keys.
@@ -90,7 +87,6 @@ impl From<&Checkpoint> for CheckpointBody {
             root: head.root.to_string(),
             signers: checkpoint.signatures.iter().map(|line| signer(&line.name).to_owned()).collect(),
             note: checkpoint.to_string(),
-            stale: None,
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Sums of the balances under a prefix.
 
-use raftbank_ledger::{Prefix, Total};
+use raftbank_ledger::Total;
 
-use crate::TotalsAt;
+use crate::{ReportPrefix, TotalsAt};
 
 bodies! {
-    /// The accounts of one asset whose names start with a prefix.
+    /// The accounts of one asset under a prefix.
     struct TotalBody {
         /// How many there are, including empty and closed ones.
         accounts: u64,
@@ -40,7 +40,7 @@ impl From<&Total> for TotalBody {
 
 impl TotalsBody {
     /// Builds the body of totals that were read, not attested.
-    pub fn new(prefix: &Prefix, TotalsAt { height, date, totals }: &TotalsAt) -> Self {
+    pub fn new(prefix: &ReportPrefix, TotalsAt { height, date, totals }: &TotalsAt) -> Self {
         let totals = totals.rows().iter().map(Into::into).collect();
         let date = date.map(|day| day.to_string());
         Self { prefix: prefix.to_string(), height: *height, totals, date }

@@ -3,11 +3,10 @@
 //! The ledger keeps its books like a bank: a positive balance is a credit. Accounting programs take a positive amount for
 //! a debit, so a journal with types inverts every sign.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use raftbank_api::ApiError;
 use raftbank_ledger::Account;
 
+use crate::ReportPrefix;
 use crate::input::names::usage_error;
 
 /// Every posting is compared with every rule.
@@ -26,9 +25,8 @@ pub(super) enum AccountType {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct AccountTypes {
-    by_prefix: BTreeMap<String, AccountType>,
-    /// The prefixes that were written with a `*`, and so are meant to match within a word.
-    wildcards: BTreeSet<String>,
+    /// The more specific of two rules comes later.
+    rules: Vec<(ReportPrefix, AccountType)>,
 }
 
 impl AccountTypes {
@@ -37,8 +35,7 @@ impl AccountTypes {
     /// # Errors
     /// `bad_argument`: a rule is malformed or contradicts another, or there are too many.
     pub fn parse<'a>(rules: impl IntoIterator<Item = &'a str>) -> Result<Self, ApiError> {
-        let mut by_prefix = BTreeMap::new();
-        let mut wildcards = BTreeSet::new();
+        let mut parsed = Vec::new();
         for rule in rules {
             let invalid = |why: &str| {
                 usage_error(
@@ -48,11 +45,7 @@ impl AccountTypes {
             };
             let parts = rule.trim().split_once('=').filter(|(prefix, _)| !prefix.is_empty());
             let (prefix, name) = parts.ok_or_else(|| invalid("write PREFIX=TYPE, as in customer:=liability"))?;
-            let is_wildcard = prefix.trim().ends_with('*');
-            let prefix = crate::prefix(prefix.trim().trim_end_matches('*')).map_err(|error| invalid(&error.message))?;
-            if is_wildcard {
-                wildcards.insert(prefix.as_str().to_owned());
-            }
+            let prefix = crate::prefix(prefix.trim()).map_err(|error| invalid(&error.message))?;
             let kind = match name.trim().to_ascii_lowercase().as_str() {
                 "asset" => AccountType::Asset,
                 "liability" => AccountType::Liability,
@@ -61,19 +54,21 @@ impl AccountTypes {
                 "expense" => AccountType::Expense,
                 _ => return Err(invalid("the type must be asset, liability, equity, income or expense")),
             };
-            if by_prefix.insert(prefix.as_str().to_owned(), kind).is_some_and(|earlier| earlier != kind) {
+            if parsed.iter().any(|(earlier, its_kind)| rank(earlier) == rank(&prefix) && *its_kind != kind) {
                 return Err(invalid("this prefix already has another type"));
             }
-            if by_prefix.len() > RULES_MAX {
+            parsed.push((prefix, kind));
+            if parsed.len() > RULES_MAX {
                 return Err(invalid(&format!("an export takes at most {RULES_MAX} prefixes")));
             }
         }
-        Ok(Self { by_prefix, wildcards })
+        parsed.sort_by(|(one, _), (other, _)| rank(one).cmp(&rank(other)));
+        Ok(Self { rules: parsed })
     }
 
     /// Whether there is no rule. The journal then has the ledger's own signs.
     fn is_empty(&self) -> bool {
-        self.by_prefix.is_empty()
+        self.rules.is_empty()
     }
 
     /// Rejects any rule, for a format that has no account types.
@@ -89,8 +84,8 @@ impl AccountTypes {
         }
     }
 
-    pub(super) fn prefixes(&self) -> Vec<String> {
-        self.by_prefix.keys().cloned().collect()
+    pub(super) fn prefixes(&self) -> Vec<ReportPrefix> {
+        self.rules.iter().map(|(prefix, _)| prefix.clone()).collect()
     }
 
     /// The type of the longest matching prefix.
@@ -100,20 +95,7 @@ impl AccountTypes {
         }
         // `world` stands for the cash that was deposited, and the other accounts say to whom that cash is owed.
         let default = if account.is_world() { AccountType::Asset } else { AccountType::Liability };
-        self.rule_for(account).map_or(default, |(_, kind)| *kind)
-    }
-
-    /// The prefix that gives this account its type, if it ends within a word of the name, as `sales` in `sales-tax`.
-    pub(super) fn partial_match(&self, account: &Account) -> Option<&str> {
-        let (prefix, _) = self.rule_for(account)?;
-        let rest = &account.as_str()[prefix.len()..];
-        let ends_in_word = prefix.ends_with(|last: char| last.is_ascii_alphanumeric());
-        let is_partial = ends_in_word && !rest.is_empty() && !rest.starts_with(':');
-        (is_partial && !self.wildcards.contains(prefix)).then_some(prefix)
-    }
-
-    fn rule_for(&self, account: &Account) -> Option<(&String, &AccountType)> {
-        self.by_prefix.iter().rfind(|(prefix, _)| covers(prefix, account))
+        self.rules.iter().rfind(|(prefix, _)| covers(prefix, account)).map_or(default, |(_, kind)| *kind)
     }
 
     /// The signs of the payer's and the payee's posting.
@@ -122,7 +104,12 @@ impl AccountTypes {
     }
 }
 
-/// A short prefix such as `w` is not meant for `world`.
-pub(super) fn covers(prefix: &str, account: &Account) -> bool {
-    account.as_str().starts_with(prefix) && (!account.is_world() || prefix.starts_with(Account::WORLD))
+/// Sorts a prefix after those that include it.
+fn rank(prefix: &ReportPrefix) -> (&str, bool) {
+    (prefix.start().as_str(), prefix.is_whole_word())
+}
+
+/// A short prefix such as `w*` is not meant for `world`.
+pub(super) fn covers(prefix: &ReportPrefix, account: &Account) -> bool {
+    prefix.matches(account) && (!account.is_world() || prefix.start().as_str().starts_with(Account::WORLD))
 }

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, When};
+use raftbank_api::{AccountQuery, ApiError, When};
 use raftbank_ledger::{Account, Amount, Asset, Day, Metadata, Money, RequestId};
 
 use super::account_types::{AccountType, AccountTypes, covers};
 use super::{Audience, CsvWriter, JournalFormat, beancount, hledger};
 use crate::input::names::usage_error;
-use crate::{AccountStream, NodeClient, Part, Payment, PaymentFilter, PaymentStream, Span, SpanAccount, when};
+use crate::{
+    AccountStream, NodeClient, Part, Payment, PaymentFilter, PaymentStream, ReportPrefix, Span, SpanAccount, when,
+};
 
 /// A piece ends with the payment that reaches this size. A page of payments can yield far more text than its own size,
 /// because every leg repeats the metadata.
@@ -17,6 +19,7 @@ const PIECE_BYTES: usize = 256 << 10;
 /// The text of an export, in pieces of bounded size.
 #[derive(Debug)]
 pub struct JournalStream {
+    node: NodeClient,
     payments: PaymentStream,
     /// The rest of the last page.
     unwritten: std::vec::IntoIter<Payment>,
@@ -56,9 +59,7 @@ struct AccountFacts {
     worlds: BTreeMap<Account, Asset>,
     has_opening: bool,
     /// The prefixes of account types that match no account so far.
-    unused_prefixes: Vec<String>,
-    /// The prefixes that match in the middle of a word, each with the first such account.
-    partial_matches: BTreeMap<String, Account>,
+    unused_prefixes: Vec<ReportPrefix>,
     /// The types that hledger would guess for accounts that have another.
     wrong_guesses: BTreeSet<AccountType>,
 }
@@ -91,6 +92,7 @@ impl NodeClient {
         let survey = AccountFacts::default();
         let today = self.calendar().await?.today();
         Ok(JournalStream {
+            node: self.clone(),
             payments,
             unwritten,
             syntax,
@@ -120,25 +122,11 @@ impl JournalStream {
         Ok(Self { types, ..self })
     }
 
-    /// Once the journal is complete, a warning for each prefix that matched no account, or only a part of a word. The
-    /// journal has them as comments.
-    pub fn warnings(&self) -> Vec<String> {
-        let warning =
-            |prefix: &String| format!("no account in this journal starts with {prefix:?}, so its type was not used");
-        let mut warnings: Vec<_> = self.survey.unused_prefixes.iter().map(warning).collect();
-        for (prefix, account) in &self.survey.partial_matches {
-            warnings.push(format!(
-                "the type of {prefix:?} also applies to {account}; give that account its own type, or write \
-                 {prefix}* if you mean this"
-            ));
-        }
-        warnings
-    }
-
     /// Returns the next piece, which may be empty, or `None` once the journal is complete.
     ///
     /// # Errors
-    /// As [`PaymentStream::next`]. The text so far is incomplete.
+    /// As [`PaymentStream::next`]; the text so far is incomplete. `bad_argument`, before any text, if the ledger has no
+    /// account under the prefix of an account type.
     pub async fn next(&mut self) -> Result<Option<String>, ApiError> {
         let mut out = String::new();
         match &mut self.phase {
@@ -154,7 +142,10 @@ impl JournalStream {
                         self.survey.add(account, &self.types);
                     }
                 }
-                None => self.end_survey(&mut out),
+                None => {
+                    self.check_unused_prefixes().await?;
+                    self.end_survey(&mut out);
+                }
             },
             Phase::Declarations(accounts) => match accounts.next().await? {
                 Some(accounts) => {
@@ -178,6 +169,20 @@ impl JournalStream {
         self.payments.progress()
     }
 
+    /// A misspelt prefix would turn income into a liability. One whose accounts are merely idle in this span is fine.
+    async fn check_unused_prefixes(&self) -> Result<(), ApiError> {
+        for prefix in &self.survey.unused_prefixes {
+            let query = AccountQuery { patterns: prefix.patterns(), ..AccountQuery::default() };
+            if self.node.account_totals(query, 0).await?.rows().is_empty() {
+                let or_star = if prefix.is_whole_word() { format!(", or write '{prefix}*'") } else { String::new() };
+                let message =
+                    format!("no account is under the prefix {prefix} of an account type; correct it{or_star}");
+                return Err(usage_error("bad_argument", message));
+            }
+        }
+        Ok(())
+    }
+
     /// Writes the first lines, which depend on all accounts, and moves on to the declarations.
     fn end_survey(&mut self, out: &mut String) {
         if let Syntax::Hledger = self.syntax {
@@ -188,7 +193,6 @@ impl JournalStream {
         } else {
             out.push_str(beancount::PREAMBLE);
         }
-        out.extend(self.warnings().iter().map(|warning| format!("; warning: {warning}\n")));
         self.opening_date = self.opening_date.or(self.survey.first_payment).or(Some(self.today));
         self.phase = Phase::Declarations(self.payments.accounts());
     }
@@ -255,9 +259,6 @@ impl JournalStream {
 impl AccountFacts {
     fn add(&mut self, account: &SpanAccount, types: &AccountTypes) {
         self.assets.insert(account.asset);
-        if let Some(prefix) = types.partial_match(&account.account) {
-            self.partial_matches.entry(prefix.to_owned()).or_insert_with(|| account.account.clone());
-        }
         let guessed = hledger::guessed_type(&account.account);
         self.wrong_guesses.extend(guessed.filter(|guessed| *guessed != types.of(&account.account)));
         self.unused_prefixes.retain(|prefix| !covers(prefix, &account.account));

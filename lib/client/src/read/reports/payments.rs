@@ -116,7 +116,7 @@ impl PaymentStream {
         self.pages.client().has_rows(self.pages.query(ReportPart::Payments(probe))).await
     }
 
-    /// The requests that match a filter with metadata but moved no money, in chain order and at the same height.
+    /// The requests that match a filter's text or metadata but moved no money, in chain order and at the same height.
     pub fn other_requests(&self) -> RequestStream {
         RequestStream(self.sibling(ReportPart::OtherRequests(self.first.clone())))
     }

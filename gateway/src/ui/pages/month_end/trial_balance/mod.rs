@@ -62,12 +62,13 @@ pub fn router() -> Router<Arc<App>> {
 /// # Errors
 /// The visitor may not see all accounts, a parameter is invalid, or no node responds.
 pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(Day, Markup), Problem> {
-    let prefix = raftbank_client::prefix(params.under.trim().trim_end_matches('*'))?;
-    let prefix = prefix.as_str();
+    let under = params.under.trim();
+    let selected = raftbank_client::prefix(if under.is_empty() { "*" } else { under })?;
+    let prefix = selected.start().as_str();
     let only = params.asset.as_str();
     let mut sections = Sections::new(prefix, &params.after);
     let add = |ScannedAccount { account, state, .. }| {
-        if only.is_empty() || state.asset.code() == only {
+        if selected.matches(&account) && (only.is_empty() || state.asset.code() == only) {
             sections.add(account, state);
         }
     };
@@ -87,17 +88,17 @@ pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(
         }
         form.inline action="/month-end#trial-balance" {
             label { "Date" input type="date" name="at" value=(day); }
-            label { "Names that start with" input name="under" value=(prefix) maxlength="64" autocapitalize="off"; }
+            label { "Prefix" input name="under" value=(under) maxlength="65" autocapitalize="off"; }
             button { "Show" }
         }
         @if !prefix.is_empty() || !only.is_empty() { p.name {
             a href=(link("", "", "")) { "All accounts" }
             @for parent in parents { " › " a href=(link(parent, only, "")) { (parent) "*" } }
-            @if !prefix.is_empty() { " › " (prefix) "*" }
+            @if !prefix.is_empty() { " › " (selected.patterns().join(" and ")) }
         } }
         @if sections.by_asset.is_empty() { p.faint { "No account had such a name on that day." } } @else {
             div.table { table.trial { @for (asset, section) in &sections.by_asset {
-                (rows(account, *asset, section, prefix, |under, after| link(under, asset.code(), after)))
+                (rows(account, *asset, section, under, |under, after| link(under, asset.code(), after)))
             } } }
         }
     } };

@@ -15,7 +15,7 @@ use raftbank_client::api::{TURNOVER_ROWS_MAX, TurnoverGroup, UNSUPPORTED, When};
 use raftbank_client::journal::Audience;
 use raftbank_client::ledger::{Account, Day};
 use raftbank_client::text::BOM;
-use raftbank_client::{Span, TurnoverReport, TurnoverRow};
+use raftbank_client::{ReportPrefix, Span, TurnoverReport, TurnoverRow};
 use raftbank_frontend::turnover::count_accounts;
 use serde::Deserialize;
 
@@ -70,7 +70,7 @@ impl TurnoverParams {
     async fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Problem> {
         let first = date_field(&self.from)?.unwrap_or(Month::of(last).days().0);
         let [from, to] = [first, last].map(|day| Some(When::Day(day.number())));
-        let under = if self.only().is_some() { "" } else { self.under.trim().trim_end_matches('*') };
+        let under = Some(self.under.trim()).filter(|under| !under.is_empty() && self.only().is_none());
         let group = if self.is_by_prefix() { "" } else { &self.group };
         report(&visitor.caller, under, self.only(), Span { from, to }, group, &visitor.calendar).await
     }
@@ -98,7 +98,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
         page => page?,
     };
     // Over all accounts, money in equals money out, and is no figure of the business.
-    let is_all = report.prefix.as_str().is_empty();
+    let is_all = report.prefix.start().as_str().is_empty();
     let chart = if is_all { None } else { Some(chart(visitor, &report, first, last).await?) };
     let accounts = count_accounts(&client, &report, 0).await?;
     let selection = Selection::new(params, &report, first, last);
@@ -123,17 +123,18 @@ struct Selection<'a> {
     last: Day,
     /// The only account, or else empty.
     only: &'a str,
-    /// The start of the accounts' names. It is empty if `only` is not.
+    /// The prefix as it was typed. It is empty if `only` is not.
     under: &'a str,
+    prefix: &'a ReportPrefix,
     group: &'a str,
 }
 
 impl<'a> Selection<'a> {
     fn new(params: &'a TurnoverParams, report: &'a TurnoverReport, first: Day, last: Day) -> Self {
         let only = params.only().unwrap_or_default();
-        let under = if only.is_empty() { report.prefix.as_str() } else { "" };
+        let under = if only.is_empty() { params.under.trim() } else { "" };
         let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
-        Self { first, last, only, under, group }
+        Self { first, last, only, under, prefix: &report.prefix, group }
     }
 
     fn link(&self, path: &str, under: &str, cursor: &str) -> String {
@@ -159,12 +160,12 @@ impl<'a> Selection<'a> {
     }
 
     fn form(&self) -> Markup {
-        let Self { first, last, only, under, group } = *self;
+        let Self { first, last, only, under, group, .. } = *self;
         let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
         html! { form.inline action="/month-end#turnover" {
             label { "From" input type="date" name="from" value=(first); }
             label { "Through" input type="date" name="at" value=(last); }
-            label { "Names that start with" input name="under" value=(under) maxlength="64" autocapitalize="off"; }
+            label { "Prefix" input name="under" value=(under) maxlength="65" autocapitalize="off"; }
             label { "Or exactly this account" input name="account" value=(only) maxlength="64" autocapitalize="off"; }
             label {
                 "One row for each"
@@ -180,11 +181,11 @@ impl<'a> Selection<'a> {
         html! { p.name {
             @if !self.only.is_empty() {
                 "Account " strong { (self.only) } "."
-            } @else if self.under.is_empty() {
+            } @else if self.prefix.start().as_str().is_empty() {
                 "The whole ledger (" (accounts) "). "
                 "Each payment counts as money out of one account and as money into another."
             } @else {
-                strong { (self.under) "*" } " (" (accounts) ")."
+                strong { (self.prefix.patterns().join(" and ")) } " (" (accounts) ")."
             }
         } }
     }

@@ -13,7 +13,7 @@ pub async fn page(
     cursor: Option<&str>,
     limit: usize,
 ) -> Result<(Vec<TurnoverRow>, Option<String>), ApiError> {
-    let start = report.prefix.as_str().len();
+    let start = report.prefix.start().as_str().len();
     let mut folded: Vec<TurnoverRow> = Vec::new();
     let mut last_account = String::new();
     let mut parts = cursor.into_iter().flat_map(|cursor| cursor.splitn(2, '~'));
