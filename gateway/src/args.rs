@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::rights::Role;
 
@@ -19,7 +19,7 @@ Examples:
 Exit codes:
   0  clean shutdown    1  internal error or port in use    2  usage or configuration error
   7  disk full or failed
-  `token` on the cluster's tokens also has: 3  refused    4  no quorum or no node    5  outcome unknown
+  `token` also has: 3  refused    4  no quorum or no node    5  outcome unknown
 
 Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the tokens, certificate, [witness] and [log].";
 
@@ -35,8 +35,7 @@ A token can have several roles. Every role except `metrics` can also read the to
   metrics  read /metrics and nothing else; every other role includes this right
   read     read balances, statements and events
   spend    for a customer or seller: pay from the accounts, and refund payments they received;
-           capture, adjust and void the token's own holds, and void incoming holds; see only
-           its own steps of a transaction; get only blinded proofs
+           capture, adjust and void the token's own holds, and void incoming holds
   pay      for your own services: pay from the accounts, and refund payments they received;
            capture, adjust and void their holds; set value dates; open and reopen accounts
   cash     deposit and withdraw money, through the `world` account
@@ -51,7 +50,7 @@ A token can have several roles. Every role except `metrics` can also read the to
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
   raftbank-httpd token add ada --role spend --account customer:ada --up-to 500:EUR --up-to 80000:JPY --ids ada:
-  raftbank-httpd token add kim --role spend --account promo:kim --account cash:kim --payee 'merchant:*'
+  raftbank-httpd token add kim --role spend --account promo:kim --account cash:kim --payee 'merchant:*' --ids kim:
   raftbank-httpd token add till-2 --role cash --up-to 1000 --expires 90d
   raftbank-httpd token add prometheus --role metrics";
 
@@ -90,7 +89,8 @@ pub enum TokenCommand {
     /// Create a token and print its secret. The secret is shown only once; only its SHA-256 hash is stored.
     #[command(after_help = ROLES)]
     Add(AddArgs),
-    /// Rotate a token's secret and print the new one. The old secret stays valid until you pass `--end-old`.
+    /// Rotate a token's secret and print the new one. The old secret stays valid until you pass `--end-old`, which
+    /// you must do before the next rotation.
     Renew {
         /// Name of the token.
         name: String,
@@ -102,18 +102,22 @@ pub enum TokenCommand {
         expires: Option<String>,
     },
     /// List the tokens, without their secrets. Exits with 2 if an entry is invalid.
-    List,
-    /// Revoke a token, and end its event streams and web sessions. Revoking a cluster token is final, and takes effect
-    /// at every connected gateway within a second. Without a quorum, it takes effect only on this machine, and the
-    /// command fails.
-    Revoke {
-        /// Name of the token.
-        name: String,
-        /// Only remove it from this machine's tokens file.
+    List {
+        /// List the tokens that this machine knows, which needs no quorum.
         #[arg(long)]
         local: bool,
     },
-    /// Move the tokens of this machine's file to the cluster, keeping their secrets, and use cluster tokens from now on.
+    /// Revoke a token, and end its event streams and web sessions. A revocation is final, and takes effect at every
+    /// connected gateway within a second. Without a quorum, it takes effect only on this machine, and the command fails.
+    Revoke {
+        /// Name of the token.
+        name: String,
+        /// Only remove it from this machine's tokens file. Gateways with a copy of that file still accept it.
+        #[arg(long)]
+        local: bool,
+    },
+    /// Move the tokens of this machine's file to the cluster, keeping their secrets, and have this gateway use cluster
+    /// tokens.
     Import,
 }
 
@@ -125,13 +129,12 @@ pub struct AddArgs {
     /// Roles to grant, separated by commas.
     #[arg(long = "role", value_enum, required = true, value_delimiter = ',', value_name = "ROLE")]
     pub roles: Vec<Role>,
-    /// Restrict the token to this account (repeatable). `shop:*` matches every name that starts with `shop:`. Default:
-    /// all accounts. Required with `--role spend`.
+    /// Restrict the token to this account (repeatable). `shop:*` matches every name that starts with `shop:`. The
+    /// token sees only the steps of a request that touch its accounts. Default: all accounts. Required with `--role spend`.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
     /// Let the token pay, refund or hold money only for this account (repeatable), with prefixes as in `--account`.
-    /// Its own accounts are not implied; `world` allows withdrawals. Gateways up to 0.4.0 do not accept such a token.
-    /// Default: any payee.
+    /// Its own accounts are not implied; `world` allows withdrawals. Default: any payee.
     #[arg(long = "payee", value_name = "NAME")]
     pub payees: Vec<String>,
     /// Maximum amount per request (repeatable): `500:EUR` for one asset, or `500` for every asset without a limit of
@@ -139,19 +142,30 @@ pub struct AddArgs {
     /// unless it is a refund, can still be submitted as a four-eyes hold.
     #[arg(long, value_name = "AMOUNT[:ASSET]")]
     pub up_to: Vec<String>,
-    /// Reserve request ids with this prefix: the token must use it, and no other token can.
+    /// Reserve request ids with this prefix: the token must use it, and no other token can. Required with
+    /// `--role spend`.
     #[arg(long, value_name = "PREFIX")]
     pub ids: Option<String>,
-    /// Let the token expire: after a duration (90d, 12h, 30m for minutes), at a time (2027-03-31T18:00Z), or at the end of a UTC day
-    /// (2027-03-31). Gateways of version 0.2.0 do not accept such a token. Default: never.
+    /// Let the token expire: after a duration (90d, 12h, 30min, 6months), at a time (2027-03-31T18:00Z), or at the end
+    /// of a UTC day (2027-03-31). Default: never.
     #[arg(long, value_name = "WHEN")]
     pub expires: Option<String>,
-    /// Keep the token in this machine's tokens file, even if the gateway uses cluster tokens. Needs no quorum.
+    /// Accept input that would otherwise be rejected as a likely mistake.
+    #[arg(long, value_enum, value_name = "FORM")]
+    pub allow: Option<Allow>,
+    /// Keep the token in this machine's tokens file, so that only this gateway accepts it. Needs no quorum.
     #[arg(long)]
     pub local: bool,
     /// For `bankctl dev up --token`: a file with the secret. Hidden, because a fast hash protects only random secrets.
     #[arg(long, hide = true, value_name = "FILE")]
     pub dev_secret_file: Option<PathBuf>,
+}
+
+/// The values of `token add --allow`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Allow {
+    /// Prefixes that do not end at a separator, such as `cust:1*`, which also matches `cust:10`.
+    PartialPrefixes,
 }
 
 #[cfg(test)]

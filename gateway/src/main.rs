@@ -12,7 +12,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let args: Args = raftbank_args::parse();
     // clap can only make all options conflict with a subcommand, and --config must not.
-    if args.check_config && !matches!(args.command, None | Some(Command::Token(TokenCommand::List))) {
+    if args.check_config && !matches!(args.command, None | Some(Command::Token(TokenCommand::List { .. }))) {
         let why = "--check-config changes nothing, so it cannot be used with a command that changes the tokens";
         Args::command().error(ErrorKind::ArgumentConflict, why).exit();
     }

@@ -42,7 +42,7 @@ const STOP_GRACE: Duration = Duration::from_secs(6);
 pub fn run(args: &Args) -> Result<u8, Failure> {
     let config = Config::load(&args.config)?;
     if let Some(Command::Token(command)) = &args.command {
-        if args.check_config && !matches!(command, TokenCommand::List) {
+        if args.check_config && !matches!(command, TokenCommand::List { .. }) {
             let why =
                 "--check-config changes nothing, so it cannot be combined with token add, renew, revoke or import";
             return Err(Failure::Usage(why.to_owned()));

@@ -10,7 +10,12 @@ use std::process::Command;
 fn run(dir: &Path, http: &str, arguments: &str) -> (i32, String, String) {
     let config = dir.join("httpd.toml");
     let tokens = dir.join("tokens.toml");
-    fs::write(&config, format!("[http]\ntokens = {tokens:?}\n{http}\n")).unwrap();
+    let socket = dir.join("none.sock");
+    fs::write(
+        &config,
+        format!("[http]\ntokens = {tokens:?}\ncluster_tokens = false\n{http}\n[bank]\nnodes = [{socket:?}]\n"),
+    )
+    .unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftbank-httpd"));
     let output = command.arg("--config").arg(config).args(arguments.split(' ')).output().unwrap();
     let [out, messages] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
@@ -30,7 +35,7 @@ fn secret_is_printed_once_and_not_stored() {
     }
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o007, 0);
     assert_eq!(token("add till --role pay --ids shop:till:").0, 2, "no prefix begins another");
-    assert_eq!([token("revoke shop").0, token("revoke nobody").0], [0, 2]);
+    assert_eq!([token("revoke shop --local").0, token("revoke nobody --local").0], [0, 2]);
 }
 
 #[test]
@@ -71,7 +76,7 @@ fn unknown_key_fails_list_and_check_config_with_its_line() {
     let table = run("token list").1;
     assert!(table.contains("till   (invalid)"), "{table}");
     assert!(table.contains("other  read"), "{table}");
-    assert_eq!([run("token revoke till").0, run("token list").0, run("--check-config").0], [0, 0, 0]);
+    assert_eq!([run("token revoke till --local").0, run("token list").0, run("--check-config").0], [0, 0, 0]);
 }
 
 #[test]
@@ -86,6 +91,16 @@ fn option_that_would_be_ignored_is_refused_before_anything_is_written() {
         ("token add x --role pay --up-to 5 --up-to 6", "two limits"),
         ("token add x --role pay --up-to 5:EUR --up-to EUR=6", "two limits for EUR"),
         ("token add x --role metrics --up-to 5:EUR", "--up-to"),
+        ("token add x --role spend --account a", "--ids x:"),
+        ("token add x --role read --account cust:1*", "write cust:1 or 'cust:1:*'"),
+        ("token add x --role read --account *", "every account"),
+        ("token add x --role pay --payee shop*", "--allow partial-prefixes"),
+        ("token add x --role pay --ids c1", "write c1:"),
+        ("token add x --role read --account=", "--account"),
+        ("token add x --role pay --ids=", "--ids"),
+        ("token add x --role read --up-to 5", "--up-to"),
+        ("token add x --role read --payee a", "--payee"),
+        ("token add x --role read --expires 6m", "6min or 6months"),
         ("token renew x --end-old --expires 1d", "--expires"),
     ] {
         let (code, _, messages) = run(dir.path(), "", arguments);
@@ -99,10 +114,28 @@ fn option_that_would_be_ignored_is_refused_before_anything_is_written() {
 fn add_and_renew_print_when_the_secret_expires() {
     let dir = tempfile::tempdir().unwrap();
     let token = |arguments: &str| run(dir.path(), "", &format!("token {arguments}"));
-    let (_, secret, messages) = token("add aud --role audit --expires 6m");
+    let (_, secret, messages) = token("add aud --role audit --expires 30m");
     let moment = token("list").1.split_whitespace().last().unwrap().to_owned();
-    assert!(messages.contains(&format!("expires at {moment}. 6m means minutes")), "{messages}");
+    assert!(messages.contains(&format!("expires at {moment}.")), "{messages}");
     assert_eq!(secret.lines().count(), 1);
     assert!(token("renew aud --expires 2999-01-01").2.contains("expires at 2999-01-02T00:00:00Z"));
-    assert_eq!(token("renew aud --expires 6months").0, 0);
+}
+
+#[test]
+fn list_marks_the_stored_tokens_that_reach_further_than_they_seem() {
+    let dir = tempfile::tempdir().unwrap();
+    let token = |arguments: &str| run(dir.path(), "", &format!("token {arguments}"));
+    assert_eq!(token("add c1 --role spend --account cust:1:* --payee shop-* --ids c1:").0, 0);
+    let (_, table, messages) = token("list");
+    assert!(!(table + &messages).contains("(!)"));
+
+    assert_eq!(token("add wide --role pay --account cust:1* --payee a* --ids w --allow partial-prefixes").0, 0);
+    let file = dir.path().join("tokens.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("ids = \"c1:\"", "")).unwrap();
+    let (code, table, messages) = token("list");
+    assert_eq!(code, 0, "{messages}");
+    for marked in ["any(!)", "cust:1*(!)", "a*(!)", "w...(!)"] {
+        assert!(table.contains(marked), "{table}");
+    }
+    assert!(messages.contains("(!) marks"), "{messages}");
 }

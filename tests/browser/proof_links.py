@@ -88,7 +88,8 @@ class ProofLinks(Case):
         self.fits(words)
 
     def test_a_customer_proves_a_purchase_without_its_fee_and_a_balance(self) -> None:
-        self.log_in(self.bank.httpd("token", "add", "ada", "--role", "spend", "--account", CASH).strip())
+        rights = ["--role", "spend", "--account", CASH, "--ids", "ada:"]
+        self.log_in(self.bank.httpd("token", "add", "ada", *rights).strip())
         self.follow("/request?id=night-1", "#receipts a.button", "purchase")
         self.verdict("good", f"120.00 EUR paid from {CASH} to {HOTEL}")
         self.assertNotIn(FEES, self.browser.run("return document.getElementById('receipt').value"))

@@ -16,6 +16,9 @@ use crate::cluster::{Cluster, PATIENCE};
 use crate::process::{Process, free_address, tail};
 use crate::wait::poll;
 
+/// Keeps new tokens off the chain, where they would add blocks to what a test counts.
+const FILE_TOKENS: &str = "cluster_tokens = false\n";
+
 /// A gateway process. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Gateway {
@@ -49,18 +52,19 @@ impl Gateway {
 
     /// Starts a gateway that reaches the nodes through these sockets.
     pub async fn start_at(cluster: &Cluster, nodes: &[PathBuf]) -> Result<Self> {
-        Self::start_as(cluster, "", nodes, "").await
+        Self::start_as(cluster, "", nodes, FILE_TOKENS).await
     }
 
     /// Starts a gateway as on the machine of this node: it has only that socket, and files of its own.
     pub async fn start_beside(cluster: &Cluster, node: usize, cluster_tokens: bool) -> Result<Self> {
-        let settings = format!("cluster_tokens = {cluster_tokens}\n");
-        Self::start_as(cluster, &format!("{node}-"), &[cluster.socket(node)], &settings).await
+        let settings = if cluster_tokens { "" } else { FILE_TOKENS };
+        Self::start_as(cluster, &format!("{node}-"), &[cluster.socket(node)], settings).await
     }
 
     /// Starts a gateway for all nodes, with these lines under `[http]`. It logs to the cluster's file `httpd.log`.
     pub async fn start_with(cluster: &Cluster, settings: &str) -> Result<Self> {
-        Self::start_as(cluster, "", &cluster.sockets(), settings).await
+        let tokens = if settings.contains("cluster_tokens") { "" } else { FILE_TOKENS };
+        Self::start_as(cluster, "", &cluster.sockets(), &format!("{tokens}{settings}")).await
     }
 
     /// The names of its files start with `prefix`, and `settings` go under `[http]`.
@@ -197,10 +201,11 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// The next event, or `None` if the gateway has closed the stream.
+    /// The next ledger event, or `None` if the gateway has closed the stream.
     pub fn next_event(&mut self) -> Result<Option<Value>> {
         // The read timeout is not enough, because heartbeats reset it.
         let deadline = Instant::now() + PATIENCE;
+        let mut is_named = false;
         loop {
             ensure!(Instant::now() < deadline, "no event after {:?}", self.id);
             let mut line = String::new();
@@ -209,6 +214,8 @@ impl Listener {
             }
             match line.trim_end().split_once(": ") {
                 Some(("id", id)) => id.clone_into(&mut self.id),
+                Some(("event", _)) => is_named = true,
+                Some(("data", _)) if is_named => is_named = false,
                 Some(("data", data)) => return Ok(Some(serde_json::from_str(data)?)),
                 _ => {}
             }

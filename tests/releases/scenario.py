@@ -309,10 +309,12 @@ def pay_over_http(cluster: Cluster, bank: Bank) -> None:
         "expiring": cluster.token("add", "temp", "--role", "read", "--expires", "2199-12-31"),
         "metrics": cluster.token("add", "prometheus", "--role", "metrics"),
         "customer": cluster.token(
-            "add", "ada", "--role", "spend", "--account", "cash:ada", "--account", "promo:ada", "--up-to", "20:EUR"
+            "add", "ada", "--role", "spend", "--account", "cash:ada", "--account", "promo:ada", "--up-to", "20:EUR",
+            "--ids", "ada:",
         ),
         "shopper": cluster.token(
-            "add", "shopper", "--role", "spend", "--account", "buyer", "--payee", "shop", "--payee", "promo:*"
+            "add", "shopper", "--role", "spend", "--account", "buyer", "--payee", "shop", "--payee", "promo:*",
+            "--ids", "payee-",
         ),
         "renewed": cluster.token("renew", "till"),
     }

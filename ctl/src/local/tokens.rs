@@ -37,7 +37,7 @@ pub fn gateway_tokens(config: &Path) -> Result<GatewayTokens, FileError> {
     };
     // Parsing thousands of entries would take longer than a check may.
     let count = |wanted: &str| tokens.as_ref().map(|text| text.lines().filter(|line| line.trim() == wanted).count());
-    let is_configured = setting("cluster_tokens").and_then(toml::Value::as_bool) == Some(true);
+    let is_configured = setting("cluster_tokens").and_then(toml::Value::as_bool) != Some(false);
     let uses_cluster = is_configured || count("cluster_tokens = true") > Some(0);
     let revoked = raftbank_os::file::read_text(&file.with_extension("revoked"), TOKENS_BYTES_MAX).ok().flatten();
     let rows = revoked.iter().flat_map(|text| text.lines()).filter_map(|line| line.split_once(' '));

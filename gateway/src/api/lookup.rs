@@ -245,11 +245,9 @@ async fn local_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, 
     Ok(held.rows.pop().map(|(_, pending)| pending))
 }
 
-/// The lines that touch an account that the caller may see. A request's author sees all of its lines.
+/// The lines that touch an account that the caller may see.
 pub fn visible_lines<'a>(caller: &Caller, moved: &'a Moved) -> Vec<EntryLine<'a>> {
-    let token = &caller.token;
-    let is_author = token.is_author(moved.entry.request.by.as_ref(), moved.time_ms);
-    let mut lines = token.rights.redacted_lines(moved);
-    lines.retain(|line| is_author || token.rights.sees_line(line));
+    let mut lines = moved.lines();
+    lines.retain(|line| caller.token.rights.sees_line(line));
     lines
 }

@@ -126,7 +126,8 @@ pub fn visible_parties(caller: &Caller, entry: &Entry, hold: Option<&Pending>) -
 ///
 /// A receipt never expires, and can be verified offline with only the cluster's public keys. A token from which parts
 /// of the request are hidden gets the receipt of its account; if several of its accounts have movements, it must name
-/// one. It gets 403 if none has, or below feature level 4. So does a `spend` token if the block is not blinded.
+/// one. It gets 403 if none has, or below feature level 4. So does a token that is restricted to accounts, if the
+/// block is not blinded.
 #[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
     params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`."), ReceiptQuery),
     responses((status = 200, description = "Proof of the request and its outcome, or of one account's movements.", body = ReceiptBody), Receipts))]

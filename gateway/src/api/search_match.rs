@@ -11,5 +11,5 @@ use crate::rights::Rights;
 pub fn redact_and_match(row: &mut Moved, query: &SearchQuery, rights: &Rights) -> bool {
     rights.redact_control(&mut row.entry.request);
     let sees = |account: &Account| rights.sees(account);
-    rights.sees_row(row) && Matcher::new(query).restricted(&sees, !rights.is_confined()).matches_row(row)
+    rights.sees_row(row) && Matcher::new(query).restricted(&sees).matches_row(row)
 }

@@ -227,7 +227,7 @@ impl Caller {
     /// # Errors
     /// The block is not blinded.
     pub fn see_block_hashes(&self, block: &Block) -> Result<(), Problem> {
-        let denied = Denied::Spend("cannot get a consistency proof over blocks that are not blinded");
+        let denied = Denied::Narrow("cannot get a consistency proof over blocks that are not blinded");
         self.enforce(if block.blinding.is_some() { Ok(()) } else { Err(denied) })
     }
 
@@ -264,7 +264,7 @@ impl Caller {
 
     /// Whether it may learn that no request has this id. A write under an id that it may use would tell it anyway.
     pub fn may_learn_is_unused(&self, id: &RequestId) -> bool {
-        !self.token.rights.is_confined() || self.app.tokens.borrow().check_id(&self.token, id).is_ok()
+        self.token.rights.sees_all() || self.app.tokens.borrow().check_id(&self.token, id).is_ok()
     }
 
     /// Logs a denial and converts it to a problem.

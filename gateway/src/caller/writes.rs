@@ -47,13 +47,10 @@ impl Caller {
     }
 
     fn query(&self, draft: Draft<'_>, freshness: Freshness) -> FactsQuery {
-        let mut query = draft.query();
+        let mut query = draft.query(freshness);
         let rights = &self.token.rights;
         if rights.has(Role::Spend) {
             query.entries.extend(query.holds.clone());
-        }
-        if rights.is_limited() && freshness == Freshness::Current {
-            query.entries.extend(draft.id.map(ToString::to_string));
         }
         query
     }
@@ -72,7 +69,9 @@ impl Caller {
         match step {
             _ if rights.sees_all() => Ok(()),
             NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } => may_pay(from, to),
-            NewStep::Draw { from, to, .. } => from.0.iter().try_for_each(|source| may_pay(source, to)),
+            NewStep::Draw { from, to, .. } | NewStep::Sweep { from, to, .. } => {
+                from.0.iter().try_for_each(|source| may_pay(source, to))
+            }
             NewStep::Open { account, .. } => {
                 Account::parse(account).map_or(Ok(()), |account| self.enforce(rights.check_open(&account, 0)))
             }
@@ -87,7 +86,7 @@ impl Caller {
                 if is_placed(request) {
                     Ok(())
                 } else {
-                    self.see_refunded(&request_id(request)?, *step, facts)
+                    self.see_refunded(&request_id(request)?, step.number(), facts)
                 }
             }
         }
@@ -153,8 +152,8 @@ impl Caller {
         let hold = request.operation.ended_hold_of_single_verb().zip(hold);
         let holds = Vec::from_iter(hold.map(|(id, hold)| RelatedHold::new(id.clone(), hold)));
         let lines = entry.lines(&holds);
-        // The id of a transaction's hold leads to the transaction, of which a confined token sees only some steps.
-        if rights.is_confined() && request.id != *id {
+        // The id of a transaction's hold leads to the transaction, of which a restricted token sees only some steps.
+        if !rights.sees_all() && request.id != *id {
             return lines.iter().any(|line| line.hold == Some(id) && rights.sees_line(line));
         }
         rights.sees_request(request, &lines)
@@ -201,7 +200,7 @@ impl Caller {
     fn see_refunded(&self, id: &RequestId, step: Option<u8>, facts: &Facts) -> Result<(), Problem> {
         let entry = self.visible_entry(id, facts)?;
         let rights = &self.token.rights;
-        if !rights.is_confined() || entry.request.id != *id || !entry.request.operation.has_steps() {
+        if rights.sees_all() || entry.request.id != *id || !entry.request.operation.has_steps() {
             return Ok(());
         }
         let mut lines = entry.lines(&[]);
@@ -239,7 +238,8 @@ impl Caller {
         }
     }
 
-    fn is_author(&self, recorded: &RecordedEntry) -> bool {
+    /// Whether it wrote this request.
+    pub fn is_author(&self, recorded: &RecordedEntry) -> bool {
         self.token.is_author(recorded.entry.request.by.as_ref(), recorded.time_ms)
     }
 }

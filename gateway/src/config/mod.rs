@@ -125,7 +125,7 @@ impl Default for Http {
             behind_proxy: false,
             public_url: String::new(),
             tokens: PathBuf::from("/var/lib/raftbank-httpd/tokens.toml"),
-            cluster_tokens: false,
+            cluster_tokens: true,
             token_requests_per_second: 0,
             access_log: false,
         }

@@ -48,6 +48,9 @@ pub enum Denied {
     /// A rule of the `spend` role.
     #[error("a token with the spend role {0}")]
     Spend(&'static str),
+    /// A proof that would disclose something about other accounts.
+    #[error("a token that is restricted to accounts {0}")]
+    Narrow(&'static str),
     /// A balance proof whose hashes could be matched against guesses.
     #[error(
         "a balance proof at height {0} is not fully blinded, so it could reveal accounts that your token has no access to"
@@ -68,7 +71,7 @@ impl Denied {
     /// The error code.
     pub fn code(&self) -> &'static str {
         match self {
-            Self::Role(_) | Self::Spend(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",
+            Self::Role(_) | Self::Spend(_) | Self::Narrow(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",
             Self::Account(_)
             | Self::Payee(_)
             | Self::UnnamedPayee

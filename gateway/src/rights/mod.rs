@@ -24,7 +24,7 @@ pub use self::draws::{draw_behind, involves_draw};
 pub use self::limit::Limit;
 pub use self::operation::Hold;
 pub use self::role::Role;
-pub use self::scope::Scope;
+pub use self::scope::{Scope, ends_at_separator};
 pub use self::transaction::is_by_id;
 
 /// The permissions of a token.
@@ -62,6 +62,9 @@ impl Rights {
     /// A message that names the conflicting field.
     pub fn validate(&self, names: FieldNames) -> Result<(), String> {
         let FieldNames { roles, accounts, up_to } = names;
+        if self.roles.is_empty() {
+            return Err(format!("{roles} is empty; list at least one role"));
+        }
         if self.has(Role::Spend) && self.has(Role::Pay) {
             return Err(format!("{roles}: pay would lift the restrictions of spend; choose one of them"));
         }
@@ -97,7 +100,12 @@ impl Rights {
 
     /// Whether it may read `/metrics` and nothing else.
     pub fn is_metrics_only(&self) -> bool {
-        !self.roles.is_empty() && self.roles.iter().all(|role| *role == Role::Metrics)
+        self.roles.iter().all(|role| *role == Role::Metrics)
+    }
+
+    /// Whether none of its roles permits a write.
+    pub fn only_reads(&self) -> bool {
+        self.roles.iter().all(|role| matches!(role, Role::Audit | Role::Read | Role::Metrics))
     }
 
     /// Whether it may read this account.
@@ -123,7 +131,8 @@ impl Rights {
             || row.entry.refused_refund_parties().any(|(_, account)| self.sees(account))
     }
 
-    /// Whether it may read all accounts, and so the whole chain.
+    /// Whether it may read all accounts, and so the whole chain. Any other token sees only its own steps of a
+    /// request, and neither metadata nor author of control requests.
     pub fn sees_all(&self) -> bool {
         self.has(Role::Audit) || self.accounts.is_empty()
     }
@@ -133,17 +142,11 @@ impl Rights {
         self.sees_all() || self.covers_prefix(prefix)
     }
 
-    /// Whether it sees only its own steps of a request, and neither metadata nor author of control requests. Other
-    /// restricted tokens see the whole of any request that touches their accounts, apart from its draws.
-    pub fn is_confined(&self) -> bool {
-        self.has(Role::Spend) && !self.sees_all()
-    }
-
     /// Checks that it may get the receipt of a request that it can read. `is_own`: the token wrote the request.
     /// `found` must not be redacted yet.
     ///
     /// # Errors
-    /// The receipt would show what is redacted elsewhere, or let a confined token guess the block's other requests.
+    /// The receipt would show what is redacted elsewhere, or let a restricted token guess the block's other requests.
     pub fn check_receipt(&self, found: &Found, is_own: bool) -> Result<(), Denied> {
         let entry = &found.entry;
         let mut shown = entry.request.clone();
@@ -151,8 +154,8 @@ impl Rights {
         if shown != entry.request {
             return Err(Denied::HiddenSources);
         }
-        if self.is_confined() && (found.block.header.blinding_hash.is_none() || self.redacts(entry, is_own)) {
-            return Err(Denied::Spend(
+        if !self.sees_all() && (found.block.header.blinding_hash.is_none() || self.redacts(entry, is_own)) {
+            return Err(Denied::Narrow(
                 "cannot get a receipt from a block that is not blinded. If parts of a request are hidden from the \
                  token, it can prove only its own committed movements, if they were recorded at feature level 4",
             ));

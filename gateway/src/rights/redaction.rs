@@ -1,11 +1,10 @@
-//! Removes from a response what a [confined](Rights::is_confined) token may not see. Other restricted tokens
-//! lose only what a line inherits from a hold that they may not read, and the other sources of a [draw](super::draws).
+//! Removes from a response what a token may not see, unless it [sees all accounts](Rights::sees_all).
 
+use raftbank_client::Posting;
 use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
-use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Operation, Outcome, Request, Step};
-use raftbank_client::{Moved, Posting};
+use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Request, Step};
 
-use super::Rights;
+use super::{Rights, Role};
 
 /// Whatever is not a payment is a control request, so a new verb is redacted until it is listed here.
 fn is_control(verb: &str) -> bool {
@@ -23,49 +22,21 @@ impl Rights {
         self.sees_name(from) || self.sees_name(to)
     }
 
+    /// Whether a restricted token is denied the author and metadata of this verb. An attestation is made to be
+    /// published, and only a token that covers its whole prefix finds it.
+    fn hides_details(&self, verb: &str) -> bool {
+        is_control(verb) && (verb != "attest" || self.has(Role::Spend))
+    }
+
     /// Removes the author and metadata of a control request, and the other sources of draws. Every recorded request
     /// passes through here before anything is shown of it.
     pub fn redact_control(&self, request: &mut Request) {
         let opens = request.transaction().is_some_and(|all| only_opens(all.steps.iter().map(Step::op)));
-        if self.is_confined() && (opens || is_control(request.verb())) {
+        if !self.sees_all() && (opens || self.hides_details(request.verb())) {
             request.by = None;
             request.metadata = Metadata::default();
         }
         self.redact_draws(request);
-    }
-
-    /// The lines of a row. Those between other accounts have only the memo that the entry itself records, because a
-    /// line has the accounts of its hold. Their inherited metadata must not be shown either.
-    pub fn redacted_lines<'a>(&self, row: &'a Moved) -> Vec<EntryLine<'a>> {
-        let mut lines = row.lines();
-        if row.entry.outcome != Outcome::Committed && row.entry.request.transaction().is_some() {
-            // Here a line takes even its accounts from its hold.
-            let holds = row.entry.related_holds();
-            lines.retain(|line| self.sees_line(line) || line.hold.is_none_or(|hold| !holds.contains(hold)));
-            return lines;
-        }
-        if !lines.iter().all(|line| self.sees_line(line)) {
-            // Without its hold, a single post or void has no line.
-            let single =
-                if let Operation::Post { memo, .. } = &row.entry.request.operation { memo.as_str() } else { "" };
-            let recorded = row.entry.lines(&[]).into_iter().map(|line| line.memo).chain([single]);
-            for (line, memo) in lines.iter_mut().zip(recorded).filter(|(line, _)| !self.sees_line(line)) {
-                line.memo = memo;
-            }
-        }
-        lines
-    }
-
-    /// Removes the memo that a movement inherits from its hold, if both are between other accounts.
-    pub fn redact_hold_memo(&self, movement: &mut LegBody) {
-        if !self.sees_either(&movement.from, &movement.to) {
-            movement.memo.clear();
-        }
-    }
-
-    /// Whether it may read the payer or the payee of a movement.
-    pub fn sees_movement(&self, movement: &LegBody) -> bool {
-        self.sees_either(&movement.from, &movement.to)
     }
 
     /// Redacts the lines of a history or statement.
@@ -77,9 +48,6 @@ impl Rights {
             // The refused refund of a draw is listed under every source, even one that had no part in the payment.
             if posting.kind == Some(LineKind::Refund) && posting.amount.is_none() {
                 (posting.by, posting.metadata, posting.memo, posting.reverses) = Default::default();
-            }
-            if !self.is_confined() {
-                continue;
             }
             if is_control(posting.verb) || posting.kind == Some(LineKind::Open) {
                 (posting.by, posting.metadata) = Default::default();
@@ -103,18 +71,18 @@ impl Rights {
 
     /// Keeps the movements from or to its accounts.
     pub fn redact_legs(&self, legs: &mut Vec<LegBody>) {
-        legs.retain(|leg| !self.is_confined() || self.sees_either(&leg.from, &leg.to));
+        legs.retain(|leg| self.sees_either(&leg.from, &leg.to));
     }
 
     /// Redacts a request. `is_own`: the token wrote it, and so knows all of its steps. A refused transaction has no
     /// effects, so only its `lines` tell whose holds and payments its steps name.
     pub fn redact_entry(&self, entry: &mut EntryBody, is_own: bool, lines: &[EntryLine<'_>]) {
-        if !self.is_confined() {
+        if self.sees_all() {
             return;
         }
         let operation = &mut entry.operation;
         let opens = operation.steps.as_ref().is_some_and(|steps| only_opens(steps.iter().map(|step| &*step.op)));
-        if opens || is_control(&operation.verb) {
+        if !is_own && (opens || self.hides_details(&operation.verb)) {
             (entry.by, operation.metadata) = Default::default();
         }
         operation.originals = None;
@@ -142,7 +110,7 @@ impl Rights {
 
     /// Redacts a request with its hold and refunds.
     pub fn redact_request(&self, request: &mut RequestBody, is_own: bool, lines: &[EntryLine<'_>]) {
-        if !self.is_confined() {
+        if self.sees_all() {
             return;
         }
         self.redact_entry(&mut request.entry, is_own, lines);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub enum Role {
     /// Read balances, statements and events.
     Read,
-    /// For a customer or seller: pay from its accounts and refund what they received, seeing nothing of others.
+    /// For a customer or seller: pay from its accounts and refund what they received.
     Spend,
     /// For your own services: pay from accounts, end their holds, set value dates, and open accounts.
     Pay,

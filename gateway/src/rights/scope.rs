@@ -8,6 +8,11 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "String", into = "String")]
 pub struct Scope(pub(super) String);
 
+/// Whether a prefix of names or ids ends with a character such as `:` or `-`.
+pub fn ends_at_separator(prefix: &str) -> bool {
+    prefix.ends_with(|last: char| !last.is_ascii_alphanumeric())
+}
+
 impl Scope {
     /// Whether it matches the account with this name.
     pub fn covers(&self, account: &str) -> bool {
@@ -20,6 +25,11 @@ impl Scope {
     /// The account, unless it is a prefix.
     pub fn account(&self) -> Option<Account> {
         Account::parse(&self.0).ok()
+    }
+
+    /// Whether it is a prefix that ends inside a word, as `cust:1*` does, which also covers `cust:10`.
+    pub fn is_partial_prefix(&self) -> bool {
+        self.0.strip_suffix('*').is_some_and(|prefix| !ends_at_separator(prefix))
     }
 
     /// As a payee, `world` stands for the `world` account of every asset.

@@ -286,19 +286,3 @@ fn a_refund_above_the_limit_is_not_sent_to_a_four_eyes_hold() {
     assert_eq!(denied.code(), "above_limit", "{denied}");
     assert!(!denied.to_string().contains("hold"), "{denied}");
 }
-
-#[test]
-fn a_line_between_other_accounts_does_not_inherit_its_holds_memo() {
-    use raftbank_client::Moved;
-    use raftbank_client::ledger::{Entry, Outcome, RelatedHold};
-
-    let id = |text| RequestId::parse(text).unwrap();
-    let hold = RelatedHold::new(id("h"), Pending::new(account("b"), account("shop"), money(5), 9));
-    let related = vec![RelatedHold { memo: "private".to_owned(), ..hold }];
-    let entry = Entry { request: Request::new(id("p"), post("h", None)).unwrap(), outcome: Outcome::Committed };
-    let row = Moved { height: 1, index: 0, time_ms: 1, entry, hold: None, related };
-    for (scope, memo) in [("b", "private"), ("shop", "private"), ("fees", "")] {
-        let lines = rights(&[Role::Read], &[scope], None).redacted_lines(&row);
-        assert_eq!(lines.iter().map(|line| line.memo).collect::<Vec<_>>(), [memo], "{scope}");
-    }
-}

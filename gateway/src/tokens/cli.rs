@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use raftbank_client::api::UPGRADE_REQUIRED;
 use raftbank_client::ledger::Hash;
 use raftbank_client::text::visible;
 use raftbank_service::{EXIT_INTERNAL, Failure, output};
@@ -10,16 +11,13 @@ use raftbank_service::{EXIT_INTERNAL, Failure, output};
 use super::chain::{ChainTokens, revocation};
 use super::cluster::Revoked;
 use super::commands::{self, Issued};
-use super::document::Document;
+use super::definition::token_of;
+use super::document::{Document, TokenTable};
 use super::kept::{self, ClusterCopy};
 use super::node::{Node, failure};
 use super::{PROBLEMS_MAX, Token, cluster, delivery, import, listing, storage};
 use crate::args::{AddArgs, TokenCommand};
 use crate::config::Config;
-
-const ONLY_HERE: &str = "this changed only this machine's tokens file, and the cluster has other members: a gateway with \
-                         its own copy still accepts the secret. To manage tokens for all gateways at once, run: \
-                         raftbank-httpd token import";
 
 /// Runs a subcommand, and returns the exit code.
 ///
@@ -38,7 +36,7 @@ pub fn run(config: &Config, command: &TokenCommand) -> Result<u8, Failure> {
             TokenCommand::Add(args) => cli.add(args).await,
             TokenCommand::Renew { name, end_old: true, .. } => cli.end_old(name).await,
             TokenCommand::Renew { name, expires, .. } => cli.renew(name, expires.as_deref()).await,
-            TokenCommand::List => cli.list().await,
+            TokenCommand::List { local } => cli.list(*local).await,
             TokenCommand::Revoke { name, local: true } => cli.revoke_local(name),
             TokenCommand::Revoke { name, local: false } => cli.revoke(name).await,
             TokenCommand::Import => cli.import().await,
@@ -57,24 +55,29 @@ struct Cli<'a> {
 
 impl Cli<'_> {
     async fn add(&self, args: &AddArgs) -> Result<(), Failure> {
+        let token = token_of(args.clone())?;
         // A fast hash protects only random secrets, so a chosen one stays off the chain.
-        let is_local = !self.uses_cluster || args.local || args.dev_secret_file.is_some();
+        let wants_local = !self.uses_cluster || args.local || args.dev_secret_file.is_some();
+        let is_local = wants_local || self.node.lacks_settings().await;
         // A development cluster keeps its token in the file, even if that was once imported.
         if is_local && args.dev_secret_file.is_none() {
             let taken = cluster::used_on(&self.known_tokens().await, &BTreeSet::new());
-            taken.check(&commands::token_of(args.clone())?)?;
+            taken.check(&token)?;
         }
         let issued = if is_local {
             commands::add(self.path, args.clone())?
         } else {
-            cluster::add(&self.node, self.path, args.clone()).await?
+            cluster::add(&self.node, self.path, token).await?
         };
         self.deliver(&args.name, &issued, is_local, None).await?;
         output::note(format_args!(
             "Created token {}. The secret is shown only once; store it like a password.",
             args.name
         ));
-        announce(&issued, args.expires.as_deref());
+        if is_local && !wants_local {
+            output::note("Only this machine's gateway accepts it, until: bankctl upgrade finalize, then token import");
+        }
+        announce(&issued);
         if !is_local {
             warn(&self.node.unreached().await);
         }
@@ -84,40 +87,26 @@ impl Cli<'_> {
     async fn renew(&self, name: &str, expires: Option<&str>) -> Result<(), Failure> {
         let chain = self.known_tokens().await;
         let is_local = self.is_in_file_only(name, &chain) && (self.has_entry(name) || !self.uses_cluster);
-        let ended = if is_local { self.old_secrets(name) } else { cluster::old_secrets(&chain, name) };
-        let mut issued = if is_local {
+        let issued = if is_local {
             commands::renew(self.path, name, expires)?
         } else {
             cluster::renew(&self.node, self.path, name, expires).await?
         };
-        if !ended.is_empty() {
-            issued.warnings.push(
-                "a token has at most two secrets, so the secret from before the last renewal is no longer valid".into(),
-            );
-        }
-        let delivered = self.deliver(name, &issued, is_local, self.entries(name).next()).await;
-        // A withdrawal restores the file's entry, but a revocation on the chain is final.
-        if delivered.is_err() && !is_local {
-            warn(&issued.warnings);
-        }
-        delivered?;
-        if is_local {
-            self.record_removal(name, ended);
-        }
+        self.deliver(name, &issued, is_local, self.entries(name).next()).await?;
         let old = match issued.old_expires {
             Some(end) if end.has_passed() => format!("The old secret expired at {end}."),
             Some(end) => format!("The old secret stays valid until {end}, or until: token renew {name} --end-old"),
             None => format!("The old secret stays valid until: token renew {name} --end-old"),
         };
         output::note(format_args!("Renewed token {name}. {old}"));
-        announce(&issued, expires);
+        announce(&issued);
         if !is_local {
             warn(&self.node.unreached().await);
         }
         Ok(())
     }
 
-    /// Prints a new secret, or withdraws it. Otherwise the next renewal would keep it, and end the secret in use.
+    /// Prints a new secret, or withdraws it. Otherwise `--end-old` would keep it, and end the secret in use.
     /// `before` is the file's entry that it has replaced.
     async fn deliver(
         &self,
@@ -142,54 +131,43 @@ impl Cli<'_> {
 
     async fn end_old(&self, name: &str) -> Result<(), Failure> {
         let chain = self.known_tokens().await;
-        let done = format!("Revoked the old secret of token {name}");
-        let mut secrets = self.old_secrets(name);
-        if !self.uses_cluster && self.is_in_file_only(name, &chain) {
-            commands::end_old(self.path, name)?;
-            if secrets.is_empty() {
-                note_no_old_secret(name);
-                return Ok(());
-            }
-            output::note(format_args!("{done}."));
-            self.record_removal(name, secrets);
-            self.point_to_import().await;
-            return Ok(());
-        }
-        secrets.extend(cluster::old_secrets(&chain, name));
+        let in_file: BTreeSet<_> = self.entries(name).filter_map(|token| token.old_sha256).collect();
+        let mut secrets = cluster::old_secrets(&chain, name);
+        secrets.extend(&in_file);
         self.revoke_here(name, &chain, &mut secrets)?;
         let has_entry = self.entries(name).next().is_some();
         if has_entry {
             commands::end_old(self.path, name)?;
+            self.record_removal(name, in_file);
         }
+        if has_entry && secrets.is_empty() && self.is_in_file_only(name, &chain) {
+            note_no_old_secret(name);
+            return Ok(());
+        }
+        let done = format!("Revoked the old secret of token {name}");
         self.revoke_everywhere(name, &secrets, has_entry, cluster::old_secrets, &done).await
     }
 
+    /// Also for a token of the file, which other gateways may have copied.
     async fn revoke(&self, name: &str) -> Result<(), Failure> {
         let chain = self.known_tokens().await;
-        if !self.uses_cluster && self.is_in_file_only(name, &chain) {
-            self.revoke_in_file(name)?;
-            self.point_to_import().await;
-            return Ok(());
-        }
+        let in_file = self.secrets_in_file(name);
         let mut secrets = cluster::all_secrets(&chain, name);
-        if !secrets.is_empty() && self.entries(name).any(|token| !token.secrets().any(|sha256| chain.knows(&sha256))) {
-            warn(&[format!("the cluster and this machine's file each have a token {name}; this revokes both")]);
+        if !secrets.is_empty() && in_file.iter().any(|sha256| !chain.knows(sha256)) {
+            output::note(format_args!("The cluster and this machine's file each have a token {name}; revoking both."));
         }
-        secrets.extend(self.entries(name).flat_map(Token::secrets));
+        secrets.extend(&in_file);
+        secrets.extend(not_on_chain(kept::removals(self.path)?, name, &chain));
         self.revoke_here(name, &chain, &mut secrets)?;
         let has_entry = self.has_entry(name);
         if has_entry {
             warn(&commands::revoke(self.path, name)?);
+            self.record_removal(name, in_file);
+        } else if secrets.is_empty() {
+            // A broken file may be the reason why the name was not found.
+            Document::load(self.path)?;
         }
         self.revoke_everywhere(name, &secrets, has_entry, cluster::all_secrets, &format!("Revoked token {name}")).await
-    }
-
-    fn revoke_in_file(&self, name: &str) -> Result<(), Failure> {
-        let warnings = commands::revoke(self.path, name)?;
-        output::note(format_args!("Revoked token {name}."));
-        warn(&warnings);
-        self.record_removal(name, self.entries(name).flat_map(Token::secrets).collect());
-        Ok(())
     }
 
     fn revoke_local(&self, name: &str) -> Result<(), Failure> {
@@ -199,7 +177,11 @@ impl Cli<'_> {
                 format!("token {name} does not exist in this machine's tokens file; for a cluster token, omit --local");
             return Err(Failure::Usage(why));
         }
-        self.revoke_in_file(name)
+        let warnings = commands::revoke(self.path, name)?;
+        output::note(format_args!("Removed token {name} from this machine's tokens file."));
+        warn(&warnings);
+        self.record_removal(name, self.secrets_in_file(name));
+        Ok(())
     }
 
     /// The secrets have ended either way, so a failure is only a warning.
@@ -211,15 +193,13 @@ impl Cli<'_> {
         }
     }
 
-    /// The previous secrets of the file's entries with this name.
-    fn old_secrets(&self, name: &str) -> BTreeSet<Hash> {
-        self.entries(name).filter_map(|token| token.old_sha256).collect()
+    fn secrets_in_file(&self, name: &str) -> BTreeSet<Hash> {
+        self.document.entries.iter().filter(|entry| entry.is_named(name)).flat_map(TokenTable::secrets).collect()
     }
 
     /// Ends secrets at this gateway, and adds those that an earlier run has ended only here.
     fn revoke_here(&self, name: &str, chain: &ChainTokens, secrets: &mut BTreeSet<Hash>) -> Result<(), Failure> {
-        let earlier = kept::revocations(self.path)?.into_iter().filter(|(_, owner)| owner == name);
-        secrets.extend(earlier.map(|(sha256, _)| sha256).filter(|sha256| !chain.revoked.contains_key(sha256)));
+        secrets.extend(not_on_chain(kept::revocations(self.path)?, name, chain));
         if secrets.is_empty() { Ok(()) } else { kept::revoke(self.path, name, secrets.iter().copied()) }
     }
 
@@ -231,6 +211,7 @@ impl Cli<'_> {
         select: fn(&ChainTokens, &str) -> BTreeSet<Hash>,
         done: &str,
     ) -> Result<(), Failure> {
+        let is_sole_member = self.node.is_sole_member().await;
         match cluster::revoke(&self.node, name, secrets, select).await {
             Ok(Revoked::Earlier) if !has_entry => Err(Failure::Usage(format!("token {name} is revoked already"))),
             Ok(Revoked::NoSuchToken) if !has_entry => Err(commands::unknown(name)),
@@ -241,6 +222,14 @@ impl Cli<'_> {
             Ok(_) => {
                 output::note(format_args!("{done}."));
                 warn(&self.node.unreached().await);
+                Ok(())
+            }
+            Err(error) if error.code == UPGRADE_REQUIRED && secrets.is_empty() && !has_entry => {
+                Err(commands::unknown(name))
+            }
+            // The chain cannot record it, and no other machine needs to learn of it.
+            Err(error) if error.code == UPGRADE_REQUIRED && is_sole_member => {
+                output::note(format_args!("{done}."));
                 Ok(())
             }
             Err(error) if secrets.is_empty() && !has_entry => {
@@ -257,18 +246,15 @@ impl Cli<'_> {
         }
     }
 
-    async fn list(&self) -> Result<(), Failure> {
+    async fn list(&self, is_local: bool) -> Result<(), Failure> {
         let mut warnings = Vec::new();
-        let mut current = None;
-        if self.uses_cluster {
-            match self.node.tokens().await {
-                Ok(chain) => current = Some(chain),
-                Err(error) => warnings.push(format!("this may be outdated: {error}")),
-            }
-        }
+        let current = if self.uses_cluster && !is_local { Some(self.node.tokens().await) } else { None };
         let chain = match current {
-            Some(chain) => chain,
-            None => self.known_tokens().await,
+            Some(Ok(chain)) => chain,
+            Some(Err(error)) if error.code != UPGRADE_REQUIRED => {
+                return Err(failure("cannot list the cluster's tokens; for those known here, add --local", &error));
+            }
+            _ => self.known_tokens().await,
         };
         let document = Document::load(self.path)?;
         let mut revoked_here = kept::removals(self.path)?;
@@ -276,7 +262,15 @@ impl Cli<'_> {
             revoked_here.remove(&token.sha256);
         }
         revoked_here.extend(kept::revocations(self.path)?);
-        output::text(listing::table(&document, &chain, &revoked_here, self.uses_cluster))?;
+        let table = listing::table(&document, &chain, &revoked_here, self.uses_cluster);
+        output::text(&table)?;
+        if table.contains(listing::MARK) {
+            output::note(format_args!(
+                "{} marks a spend token that can take anyone's request ids, or a prefix that does not end at a \
+                 separator: cust:1* also matches cust:10. To narrow such a token, revoke it and add it again.",
+                listing::MARK
+            ));
+        }
         let renewed = listing::renewed(&document, &chain, &revoked_here);
         if !renewed.is_empty() {
             output::note(format_args!(
@@ -317,8 +311,7 @@ impl Cli<'_> {
             output::note(format_args!("Dropped, because they are revoked: {}.", some_of(&revoked, ", ")));
         }
         output::note(
-            "This gateway now uses the cluster's tokens. On every other gateway, set cluster_tokens = true under [http] \
-             in httpd.toml and restart it, or run this command there too. Stop copying the tokens file.",
+            "Stop copying the tokens file. A gateway with http.cluster_tokens = false needs this command too.",
         );
         warn(&self.node.unreached().await);
         if problems.is_empty() {
@@ -355,12 +348,12 @@ impl Cli<'_> {
     fn entries(&self, name: &str) -> impl Iterator<Item = &Token> {
         self.document.entries.iter().filter_map(|entry| entry.token()).filter(move |token| token.name.as_str() == name)
     }
+}
 
-    async fn point_to_import(&self) {
-        if self.node.has_peers().await {
-            warn(&[ONLY_HERE.to_owned()]);
-        }
-    }
+/// The secrets of this token that have ended only on this machine.
+fn not_on_chain(ended: kept::Revocations, name: &str, chain: &ChainTokens) -> Vec<Hash> {
+    let own = ended.into_iter().filter(|(sha256, owner)| owner == name && !chain.revoked.contains_key(sha256));
+    own.map(|(sha256, _)| sha256).collect()
 }
 
 fn note_no_old_secret(name: &str) {
@@ -376,12 +369,10 @@ fn some_of(items: &[String], separator: &str) -> String {
     }
 }
 
-/// Says when a new secret expires. `asked` is the argument of `--expires`.
-fn announce(Issued { expires, warnings, .. }: &Issued, asked: Option<&str>) {
+/// Says when a new secret expires.
+fn announce(Issued { expires, warnings, .. }: &Issued) {
     if let Some(expires) = expires {
-        let minutes = asked.and_then(|text| text.strip_suffix('m')?.parse::<u64>().ok());
-        let hint = minutes.map(|count| format!(" {count}m means minutes; for months, write {count}months."));
-        output::note(format_args!("The new secret expires at {expires}.{}", hint.unwrap_or_default()));
+        output::note(format_args!("The new secret expires at {expires}."));
     }
     warn(warnings);
 }

@@ -12,7 +12,6 @@ use raftbank_client::ApiError;
 use raftbank_client::api::FailKind;
 use raftbank_client::api::settings::Setting;
 use raftbank_client::ledger::{Hash, VALUE_BYTES_MAX};
-use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
 use super::chain::{self, ChainTokens, Secret};
@@ -21,8 +20,6 @@ use super::document::Document;
 use super::node::{Node, failure};
 use super::used::UsedNamesAndPrefixes;
 use super::{Token, delivery, kept, secret};
-use crate::args::AddArgs;
-use crate::rights::Role;
 
 /// The most tokens of a cluster. Every gateway reads them all after each change.
 pub const TOKENS_MAX: usize = 50_000;
@@ -30,21 +27,19 @@ pub const TOKENS_MAX: usize = 50_000;
 const ROUNDS_MAX: usize = 10;
 
 /// Creates a token.
-pub async fn add(node: &Node, path: &Path, args: AddArgs) -> Result<Issued, Failure> {
-    let mut token = commands::token_of(args)?;
+pub async fn add(node: &Node, path: &Path, mut token: Token) -> Result<Issued, Failure> {
     let not_done = format!("token {} was not created", token.name);
-    let chain = node.tokens().await.map_err(|error| failure(&not_done, &error))?;
+    let unreachable = format!("{not_done}; for a token that only this machine's gateway accepts, add --local");
+    let chain = node.tokens().await.map_err(|error| failure(&unreachable, &error))?;
     let mut used = used_on(&chain, &BTreeSet::new());
     check_room(used.count() + 1)?;
     used.add_file(&Document::load(path)?);
     used.check(&token)?;
-    // After the read, so that it is later than the revocation of the name's last holder.
-    token.created_ms = token.rights.has(Role::Spend).then(now_ms);
-    let warnings = commands::unused_limits(&token.rights);
-    Ok(Issued { warnings, ..issue(node, token, None, &not_done).await? })
+    token.set_created();
+    issue(node, token, None, &not_done).await
 }
 
-/// Gives a token a new secret. Its newest secret so far stays valid, and any older one is revoked.
+/// Gives a token a new secret. Its newest secret so far stays valid, and an older one that has expired is revoked.
 pub async fn renew(node: &Node, path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, Failure> {
     let expires = commands::expiry(expires)?;
     let not_done = format!("token {name} was not renewed");
@@ -55,8 +50,9 @@ pub async fn renew(node: &Node, path: &Path, name: &str, expires: Option<&str>) 
             "token {name} is revoked on this machine; finish with: token revoke {name}"
         )));
     }
-    commands::check_renewable(newest, expires)?;
-    let older = old_secrets(&chain, name).into_iter().map(|sha256| chain::revocation(sha256, name));
+    let old: Vec<_> = old_secrets(&chain, name).iter().map(|sha256| Token::clone(&chain.live[sha256].token)).collect();
+    commands::check_renewable(newest, &old, expires)?;
+    let older = old.iter().map(|old| chain::revocation(old.sha256, name));
     node.write(older.collect()).await.map_err(|error| failure(&not_done, &error))?;
     let token = Token { expires: expires.or(newest.expires), ..Token::clone(newest) };
     Ok(Issued { old_expires: newest.expires, ..issue(node, token, Some(newest.sha256), &not_done).await? })
@@ -152,8 +148,8 @@ pub fn setting_of(secret: &Secret) -> Result<Setting, Failure> {
 /// The warning about a secret that may be valid, and that nobody has.
 pub fn stranded(name: &str) -> String {
     format!(
-        "the new secret of token {name} could be neither written nor withdrawn. If it counts as the newest, another \
-         renewal ends the secret in use: add a second token instead, and revoke {name} once its clients have moved"
+        "the new secret of token {name} could be neither written nor withdrawn. If it counts as the newest, \
+         --end-old ends the secret in use: add a second token instead, and revoke {name} once its clients have moved"
     )
 }
 

@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
-use nix::unistd::User;
-use raftbank_client::ledger::{Author, Hash, RequestId};
+use raftbank_client::ledger::Hash;
 use raftbank_client::text::visible;
 use raftbank_os::file::read_text;
-use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
+use super::definition::token_of;
 use super::document::{Document, ParseResult};
 use super::kept::{self, ClusterCopy, Revocations};
 use super::secret::Scheme;
@@ -16,7 +15,6 @@ use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
 use super::used::UsedNamesAndPrefixes;
 use super::{Expiry, Token, Tokens, secret};
 use crate::args::AddArgs;
-use crate::rights::{FieldNames, Limit, Rights, Role, Scope};
 
 const SECRET_BYTES_MAX: u64 = 1_024;
 
@@ -47,26 +45,15 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     let mut used = UsedNamesAndPrefixes::default();
     used.add_file(&document);
     used.check(&token)?;
-    // `Token::is_author` needs this time, so that a `spend` token inherits nothing from the last holder of its name.
-    // It is read under the lock, so that it is later than that holder's revocation.
-    token.created_ms = token.rights.has(Role::Spend).then(now_ms);
+    token.set_created();
     let secret = match secret_file {
         Some(file) => chosen_secret(&file, path, &document)?,
         None => secret::generate()?,
     };
-    let mut issued = issue(path, &document, &mut token, secret);
-    issued.warnings.extend(unused_limits(&token.rights));
+    let issued = issue(path, &document, &mut token, secret);
     document.push(token);
     write_grown(path, &document)?;
     Ok(issued)
-}
-
-/// Warnings about the options that restrict nothing.
-pub(super) fn unused_limits(rights: &Rights) -> Vec<String> {
-    let can_pay = rights.may_pay() || rights.has(Role::Approve);
-    let flags = [("--payee", !rights.payees.is_empty()), ("--up-to", !rights.up_to.is_empty())].into_iter();
-    let unused = flags.filter(|(_, is_given)| *is_given && !can_pay);
-    unused.map(|(flag, _)| format!("{flag} limits payments, but this token cannot make payments")).collect()
 }
 
 fn chosen_secret(file: &Path, path: &Path, document: &Document) -> Result<String, Failure> {
@@ -91,58 +78,20 @@ fn revoked_secrets(path: &Path) -> Result<Revocations, Failure> {
     Ok(revoked)
 }
 
-/// The token that the arguments describe, still without a secret.
-pub(super) fn token_of(args: AddArgs) -> Result<Token, Failure> {
-    let AddArgs { name, roles, accounts, payees, up_to, ids, expires, local: _, dev_secret_file: _ } = args;
-    let name = Author::parse(&name).map_err(|error| bad_argument("name", error))?;
-    let is_numeric_uid = !name.is_known();
-    if is_numeric_uid {
-        return Err(bad_argument("name", format!("{name} looks like a numeric user id; choose another name")));
-    }
-    let accounts = accounts.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
-    let up_to = up_to.into_iter().map(Limit::try_from).collect::<Result<_, _>>();
-    let accounts = accounts.map_err(|why| bad_argument("--account", why))?;
-    let up_to = up_to.map_err(|why| bad_argument("--up-to", why))?;
-    let payees = payees.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
-    let payees = payees.map_err(|why| bad_argument("--payee", why))?;
-    let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| bad_argument("--ids", why))?;
-    let expires = expiry(expires.as_deref())?;
-    let rights = Rights { roles, accounts, payees, up_to };
-    rights.validate(FieldNames::FLAGS).map_err(Failure::Usage)?;
-    let is_restricted = !rights.accounts.is_empty() || !rights.payees.is_empty() || !rights.up_to.is_empty();
-    if rights.is_metrics_only() && (is_restricted || ids.is_some()) {
-        let why = "cannot be combined with --account, --payee, --up-to or --ids: it only reads /metrics";
-        return Err(bad_argument("--role metrics", why));
-    }
-    let only_reads = rights.roles.iter().all(|role| matches!(role, Role::Audit | Role::Read | Role::Metrics));
-    if only_reads && rights.has(Role::Audit) && !rights.covers_all() {
-        let why = "would not restrict this token, because the audit role reads every account; use --role read";
-        return Err(bad_argument("--account", why));
-    }
-    if rights.has(Role::Spend) && User::from_name(name.as_str()).is_ok_and(|user| user.is_some()) {
-        let why = format!(
-            "{name} is also a user of this machine, whose holds would count as the token's own; choose another name, \
-             such as customer:{name}"
-        );
-        return Err(bad_argument("name", why));
-    }
-    Ok(Token { name, sha256: Hash::ZERO, old_sha256: None, expires, old_expires: None, ids, created_ms: None, rights })
-}
-
 /// Gives a token a new secret. The previous one works until [`end_old`]. Without `expires`, the expiry stays.
 ///
 /// # Errors
-/// No working token has this name, or the file is full or cannot be written.
+/// No working token has this name, its last rotation is unfinished, or the file is full or cannot be written.
 pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, Failure> {
     let expires = expiry(expires)?;
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
     let (at, mut token) = find(path, &document, name)?;
-    check_renewable(&token, expires)?;
     let is_revoked = ClusterCopy::load(path).is_ok_and(|copy| copy.tokens.revoked.contains_key(&token.sha256));
     if is_revoked || kept::revocations(path)?.contains_key(&token.sha256) {
         return Err(Failure::Usage(format!("token {name} was revoked; remove it with: token revoke {name} --local")));
     }
+    check_renewable(&token, token.previous().as_slice(), expires)?;
     token.old_sha256 = Some(token.sha256);
     token.old_expires = token.expires;
     token.expires = expires.or(token.expires);
@@ -167,9 +116,16 @@ pub(super) fn withdraw(path: &Path, sha256: Hash, before: Option<Token>) -> Resu
     storage::write(path, &document.to_string())
 }
 
-pub(super) fn check_renewable(token: &Token, expires: Option<Expiry>) -> Result<(), Failure> {
+/// A token has at most two secrets. Dropping an `old` one that still works would lock out the clients that use it.
+pub(super) fn check_renewable(token: &Token, old: &[Token], expires: Option<Expiry>) -> Result<(), Failure> {
+    let name = &token.name;
+    if old.iter().any(|old| !old.has_expired()) {
+        return Err(Failure::Usage(format!(
+            "the old secret of token {name} still works; once no client uses it, first run: token renew {name} --end-old"
+        )));
+    }
     if token.has_expired() && expires.is_none() {
-        return Err(Failure::Usage(format!("token {} has expired; renew it with --expires", token.name)));
+        return Err(Failure::Usage(format!("token {name} has expired; renew it with --expires")));
     }
     Ok(())
 }
@@ -203,22 +159,14 @@ pub fn revoke(path: &Path, name: &str) -> Result<Vec<String>, Failure> {
     let mut left = Document::parse(&text);
     if left.fatal.is_none() && text.len() <= LOAD_BYTES_MAX {
         storage::write(path, &text)?;
-        let mut warnings = warnings(path, &left);
-        if text.len() > WRITE_BYTES_MAX {
-            let oversized =
-                "the file exceeds 4 MiB, so gateways up to 0.3.0 miss this revocation; revoke unused tokens";
-            warnings.push(oversized.to_owned());
-        }
-        return Ok(warnings);
+        return Ok(warnings(path, &left));
     }
     // A running gateway cannot load this file, and so keeps the tokens that it has. It still reads the tombstones, in
     // `Tokens::without_revoked`.
     left.add_tombstone(name);
     storage::write(path, &left.to_string())?;
     let why = Document::load(path).err().map(|error| error.to_string()).unwrap_or_default();
-    Ok(vec![format!(
-        "no gateway can start until the file is repaired, and those up to 0.3.0 miss this revocation: {why}"
-    )])
+    Ok(vec![format!("no gateway can start until the file is repaired: {why}")])
 }
 
 fn find(path: &Path, document: &Document, name: &str) -> Result<(usize, Token), Failure> {

@@ -18,8 +18,9 @@ const POLL_MS: u8 = 5;
 /// It could not be written, or went into a pipe whose reader has exited without reading it.
 pub fn print(secret: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    writeln!(out, "{secret}")?;
-    out.flush()?;
+    let mut waiting = raftbank_os::stream::Blocking(&mut out);
+    writeln!(waiting, "{secret}")?;
+    waiting.flush()?;
     if FileType::from_raw_mode(fstat(&out)?.st_mode) != FileType::Fifo {
         return Ok(());
     }

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::path::Path;
 
-use raftbank_client::ledger::RequestId;
+use raftbank_client::ledger::{Hash, RequestId};
 use raftbank_client::text::visible;
 use raftbank_service::Failure;
 use serde::Deserialize;
@@ -148,7 +148,7 @@ impl Document {
         let removed: Vec<TokenTable> = self.entries.extract_if(.., |entry| entry.is_named(name)).collect();
         for entry in &removed {
             // Without its header, the next token is part of this entry. Its text is kept for the repair.
-            if strings(&entry.text).filter(|(key, _)| key == "name").count() > 1 {
+            if entry.has_several_names() {
                 let comments: String = entry.text.lines().map(|line| format!("# {line}\n")).collect();
                 self.head = format!("{comments}\n{}", self.head);
             }
@@ -234,6 +234,22 @@ impl TokenTable {
             Some(token) => token.name.as_str() == name,
             None => strings(&self.text).any(|(key, value)| value == name && (key == "name" || self.name().is_none())),
         }
+    }
+
+    /// The hashes of its secrets, even if it is invalid: another gateway may have an intact copy.
+    pub fn secrets(&self) -> Vec<Hash> {
+        match self.token() {
+            Some(token) => token.secrets().collect(),
+            None if self.has_several_names() => Vec::new(),
+            None => {
+                let hashes = strings(&self.text).filter(|(key, _)| key.ends_with("sha256"));
+                hashes.filter_map(|(_, hash)| hash.parse().ok()).collect()
+            }
+        }
+    }
+
+    fn has_several_names(&self) -> bool {
+        strings(&self.text).filter(|(key, _)| key == "name").count() > 1
     }
 
     /// Replaces its token.

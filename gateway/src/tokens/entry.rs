@@ -35,9 +35,9 @@ struct Stored {
     old_expires: Option<Expiry>,
     ids: Option<RequestId>,
     roles: Vec<Role>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    accounts: Vec<Scope>,
+    accounts: Option<Vec<Scope>>,
     up_to: Option<Limit>,
+    created_ms: Option<u64>,
     rights: Option<Extended>,
 }
 
@@ -47,11 +47,9 @@ struct Extended {
     created_ms: Option<u64>,
     expires: Option<Expiry>,
     old_expires: Option<Expiry>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    accounts: Vec<Scope>,
+    accounts: Option<Vec<Scope>>,
     payees: Option<Vec<Scope>>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    up_to: Vec<Limit>,
+    up_to: Option<Vec<Limit>>,
     /// Required and last, so that a truncated copy of the table is invalid.
     roles: Vec<Role>,
 }
@@ -82,8 +80,20 @@ pub fn is_extended(rights: &Rights) -> bool {
         || !rights.payees.is_empty()
 }
 
-fn metrics_scope() -> Vec<Scope> {
-    vec![Scope::try_from(METRICS_SCOPE.to_owned()).expect("an account name")]
+fn metrics_scope() -> Option<Vec<Scope>> {
+    Some(vec![Scope::try_from(METRICS_SCOPE.to_owned()).expect("an account name")])
+}
+
+/// A restriction as [`Rights`] has it. Only an absent list lifts the restriction, and no release wrote an empty one.
+fn read_list<T>(key: &str, list: Option<Vec<T>>) -> Result<Vec<T>, String> {
+    if list.as_ref().is_some_and(Vec::is_empty) {
+        return Err(format!("`{key}` is empty; list at least one, or remove the key to lift this restriction"));
+    }
+    Ok(list.unwrap_or_default())
+}
+
+fn stored_list<T>(list: Vec<T>) -> Option<Vec<T>> {
+    if list.is_empty() { None } else { Some(list) }
 }
 
 fn placeholder_limit() -> Option<Limit> {
@@ -93,8 +103,9 @@ fn placeholder_limit() -> Option<Limit> {
 impl Section {
     /// The token; `None` if an older version has dropped its rights. An error names the key at fault.
     pub fn token(self) -> Result<Option<Token>, String> {
-        let [Stored { name, sha256, old_sha256, expires, old_expires, ids, roles, accounts, up_to, rights }] =
-            self.token;
+        let [
+            Stored { name, sha256, old_sha256, expires, old_expires, ids, roles, accounts, up_to, created_ms, rights },
+        ] = self.token;
         let is_metrics = roles.is_empty() && accounts == metrics_scope();
         let is_placeholder = is_metrics && up_to == placeholder_limit();
         let Extended { created_ms, expires, old_expires, accounts, payees, up_to, roles } = match rights {
@@ -106,15 +117,17 @@ impl Section {
             }
             None if is_placeholder => return Ok(None),
             None => {
-                let (roles, accounts) = if is_metrics { (vec![Role::Metrics], Vec::new()) } else { (roles, accounts) };
-                let up_to = Vec::from_iter(up_to);
-                Extended { created_ms: None, expires, old_expires, accounts, payees: None, up_to, roles }
+                let (roles, accounts) = if is_metrics { (vec![Role::Metrics], None) } else { (roles, accounts) };
+                let up_to = up_to.map(|limit| vec![limit]);
+                Extended { created_ms, expires, old_expires, accounts, payees: None, up_to, roles }
             }
         };
-        if payees.as_ref().is_some_and(Vec::is_empty) {
-            return Err("`payees` is empty; list at least one, or \"*\" for any".to_owned());
-        }
-        let rights = Rights { roles, accounts, payees: payees.unwrap_or_default(), up_to };
+        let rights = Rights {
+            roles,
+            accounts: read_list("accounts", accounts)?,
+            payees: read_list("payees", payees)?,
+            up_to: read_list("up_to", up_to)?,
+        };
         rights.validate(FieldNames::KEYS)?;
         let sha256 = sha256.0;
         let old_sha256 = old_sha256.map(|hex| hex.0);
@@ -128,6 +141,7 @@ pub fn render(token: &Token) -> String {
     let is_extended = is_extended(&rights);
     let is_metrics = rights.is_metrics_only();
     let Rights { mut roles, accounts, payees, mut up_to } = rights;
+    let accounts = stored_list(accounts);
     // Every other role includes it.
     roles.retain(|role| *role != Role::Metrics);
     let placeholder = Stored {
@@ -140,16 +154,18 @@ pub fn render(token: &Token) -> String {
         roles: Vec::new(),
         accounts: metrics_scope(),
         up_to: placeholder_limit(),
+        created_ms: None,
         rights: None,
     };
     let stored = if is_metrics {
         Stored { expires, old_expires, up_to: None, ..placeholder }
     } else if is_extended {
-        let payees = (!payees.is_empty()).then_some(payees);
+        let payees = stored_list(payees);
+        let up_to = stored_list(up_to);
         let rights = Some(Extended { created_ms, expires, old_expires, accounts, payees, up_to, roles });
         Stored { rights, ..placeholder }
     } else {
-        Stored { expires, old_expires, roles, accounts, up_to: up_to.pop(), ..placeholder }
+        Stored { expires, old_expires, roles, accounts, up_to: up_to.pop(), created_ms, ..placeholder }
     };
     toml::to_string(&Section { token: [stored] }).expect("it is a TOML table") + "\n"
 }

@@ -30,6 +30,11 @@ impl Expiry {
                 "{text:?} is not a duration (90d, 12h), a date (2027-03-31) or a time (2027-03-31T18:00Z) before the year 10000"
             )
         };
+        let count = text.strip_suffix(['m', 'M']).and_then(|count| count.parse::<u64>().ok());
+        // `6m` is minutes and `30M` is months, but people write either for the other.
+        if let Some(count) = count.filter(|count| *count <= 12 || text.ends_with('M')) {
+            return Err(format!("{text} could be minutes or months; write {count}min or {count}months"));
+        }
         let since_epoch = match (humantime::parse_duration(text), when::when(text)) {
             (Ok(duration), _) => now().saturating_add(duration),
             (_, Ok(When::Time(ms))) => Duration::from_millis(ms),
@@ -94,7 +99,10 @@ mod tests {
         assert_eq!(read("2999-03-31").unwrap(), "2999-04-01T00:00:00Z");
         assert_eq!(read("2999-03-31T18:00+02:00").unwrap(), "2999-03-31T16:00:00Z");
         assert_eq!(Expiry::from_argument("90d").unwrap().remaining().unwrap().as_secs().div_ceil(7_200) / 12, 90);
-        for text in ["", "90", "0s", "-1d", "soon", "2020-01-01", "9999-12-31", "99999999999y", "2999-02-30"] {
+        assert!(["30m", "6min", "6months"].map(read).iter().all(Result::is_ok));
+        for text in
+            ["", "90", "0s", "6m", "30M", "-1d", "soon", "2020-01-01", "9999-12-31", "99999999999y", "2999-02-30"]
+        {
             assert!(read(text).is_err(), "{text}");
         }
     }

@@ -53,10 +53,13 @@ pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
     let _lock = storage::lock(path)?;
     let mut document = Document::load(path)?;
     let chain = node.tokens().await.map_err(not_done)?;
+    let mut removed = kept::removals(path)?;
+    // A file that has seen a secret end has that secret's successor, and not an older copy.
+    let ended_elsewhere = chain.revoked.iter().filter(|(sha256, _)| !removed.contains_key(sha256));
     let mut plan = Plan {
         chain: &chain,
         revoked_here: kept::revocations(path)?,
-        revoked_names: chain.revoked.values().map(String::as_str).collect(),
+        revoked_names: ended_elsewhere.map(|(_, name)| name.as_str()).collect(),
         used: used_on(&chain, &BTreeSet::new()),
         old_secrets: Vec::new(),
         settings: document
@@ -77,8 +80,6 @@ pub async fn run(node: &Node, path: &Path) -> Result<Imported, Failure> {
     check_room(plan.used.count())?;
     node.write(plan.old_secrets).await.map_err(not_done)?;
     node.write(plan.settings).await.map_err(not_done)?;
-    // Last, because the name of a revoked secret keeps a repeated import from moving that secret's successor.
-    let mut removed = kept::removals(path)?;
     for token in document.entries.iter().filter_map(|entry| entry.token()) {
         for sha256 in token.secrets() {
             _ = removed.remove(&sha256);

@@ -2,8 +2,8 @@
 //!
 //! - `.cluster`: the gateway's copy of the cluster's tokens, for a start while its node is down or lags.
 //! - `.revoked`: the secrets that `token revoke` has ended on this machine, with or without a quorum.
-//! - `.removed`: those that it has only taken out of the tokens file. Copying an older file back revives them, as in
-//!   every release, but importing another gateway's copy must not.
+//! - `.removed`: those that it has taken out of the tokens file. After `revoke --local`, copying an older file back
+//!   revives them, but importing another gateway's copy must not.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -9,9 +9,12 @@ use super::chain::ChainTokens;
 use super::document::{Document, ParseResult};
 use super::kept::Revocations;
 use super::{Expiry, Token};
+use crate::rights::{Role, Scope, ends_at_separator};
 
 type Row = [String; 7];
 
+/// Follows a value that `token add` refuses by default.
+pub const MARK: &str = "(!)";
 /// A width is at most 65,535, and a token may list thousands of accounts.
 const WIDTH_MAX: usize = 200;
 
@@ -80,6 +83,10 @@ fn prefix(ids: Option<&RequestId>) -> String {
     ids.map_or_else(|| "-".to_owned(), |ids| format!("{ids}..."))
 }
 
+fn scope(scope: &Scope) -> String {
+    String::from(scope.clone()) + if scope.is_partial_prefix() { MARK } else { "" }
+}
+
 /// The row of a token that does not work.
 fn ended(name: &str, state: &str, ids: Option<&RequestId>) -> Row {
     [visible(name).as_ref(), state, "-", "-", &prefix(ids), "-", "-"].map(str::to_owned)
@@ -90,16 +97,17 @@ fn row(Token { name, rights, expires, ids, .. }: &Token, old: Option<&Token>) ->
     [
         name.to_string(),
         joined(rights.roles.iter().map(ToString::to_string).collect(), "-"),
-        joined(
-            rights.accounts.iter().cloned().map(String::from).collect(),
-            if rights.is_metrics_only() { "-" } else { "all" },
-        ),
+        joined(rights.accounts.iter().map(scope).collect(), if rights.is_metrics_only() { "-" } else { "all" }),
         joined(rights.up_to.iter().cloned().map(String::from).collect(), "-"),
-        prefix(ids.as_ref()),
+        match ids {
+            None if rights.has(Role::Spend) => format!("any{MARK}"),
+            Some(ids) if !ends_at_separator(ids.as_str()) => format!("{}{MARK}", prefix(Some(ids))),
+            _ => prefix(ids.as_ref()),
+        },
         match old.filter(|old| old.expires != *expires) {
             Some(old) => format!("old secret: {}; new: {}", end(old.expires, "never"), end(*expires, "never")),
             None => end(*expires, "-"),
         },
-        joined(rights.payees.iter().cloned().map(String::from).collect(), "-"),
+        joined(rights.payees.iter().map(scope).collect(), "-"),
     ]
 }

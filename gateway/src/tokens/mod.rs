@@ -2,7 +2,8 @@
 //!
 //! - In a running gateway, `store` has the valid tokens, and `follower` keeps them in step with the chain.
 //! - [`cli`] is `raftbank-httpd token`. [`commands`] works on the file; `cluster` and `import` work on the cluster,
-//!   through `node`. `taken` checks new names and prefixes, and `listing` prints the table.
+//!   through `node`. `definition` checks the options of a new token, `used` its name and prefix, and `listing` prints
+//!   the table.
 //! - `storage`: the file on disk. `document`: its text, entry by entry. `entry`: the format of one token.
 //! - `chain`: the tokens as settings. `kept`: the files beside the tokens file.
 //! - `secret`: generating and hashing secrets. `delivery`: printing a new one. `expiry`: when they stop working.
@@ -11,6 +12,7 @@ mod chain;
 pub mod cli;
 mod cluster;
 pub mod commands;
+mod definition;
 mod delivery;
 mod document;
 mod entry;
@@ -34,6 +36,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftbank_client::ledger::{Author, Hash, RequestId};
+use raftbank_os::time::now_ms;
 use raftbank_service::Failure;
 
 use self::document::Document;
@@ -62,7 +65,7 @@ pub struct Token {
     old_expires: Option<Expiry>,
     /// The prefix of its request ids, which no other token may use.
     pub ids: Option<RequestId>,
-    /// When a `spend` token was created, in Unix milliseconds.
+    /// When a token that is restricted to accounts was created, in Unix milliseconds.
     created_ms: Option<u64>,
     /// Its permissions.
     pub rights: Rights,
@@ -74,10 +77,12 @@ impl Token {
         [self.sha256].into_iter().chain(self.old_sha256)
     }
 
-    /// Whether it wrote a request with this author and block time. The ledger records only the name, so a `spend`
+    /// Whether it wrote a request with this author and block time. The ledger records only the name, so a restricted
     /// token goes by the time too, and inherits nothing from an earlier holder of its name.
     pub fn is_author(&self, by: Option<&Author>, time_ms: u64) -> bool {
-        by == Some(&self.name) && self.created_ms.is_none_or(|created_ms| created_ms <= time_ms)
+        !self.rights.only_reads()
+            && by == Some(&self.name)
+            && self.created_ms.is_none_or(|created_ms| created_ms <= time_ms)
     }
 
     /// The key of the setting that exists once its secret is revoked.
@@ -93,6 +98,11 @@ impl Token {
     /// The token with only its previous secret, during a rotation.
     fn previous(&self) -> Option<Self> {
         Some(Self { sha256: self.old_sha256?, expires: self.old_expires, ..self.without_old_secret() })
+    }
+
+    /// Records the time for [`Token::is_author`]. Call it once the last holder of the name is known to be revoked.
+    fn set_created(&mut self) {
+        self.created_ms = (!self.rights.accounts.is_empty()).then(now_ms);
     }
 
     /// Whether no other token may have its name.

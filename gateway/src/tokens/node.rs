@@ -76,26 +76,30 @@ impl Node {
         }
     }
 
-    /// Whether the cluster has other members, as far as this node responds.
-    pub async fn has_peers(&self) -> bool {
-        self.0.within(LOCAL_TIMEOUT).status().await.is_ok_and(|status| status.members.len() > 1)
+    /// Whether the cluster's feature level is known to be too low for tokens.
+    pub async fn lacks_settings(&self) -> bool {
+        let local = self.0.within(LOCAL_TIMEOUT).settings_version().await;
+        // A node that lags may have a lower level than the cluster.
+        local.is_ok_and(|reply| reply.level < LEVEL_SETTINGS)
+            && self.tokens().await.is_err_and(|error| error.code == UPGRADE_REQUIRED)
     }
 
-    /// Warnings about the members and gateways that lack the changes so far.
+    /// Whether this node is known to be the only member.
+    pub async fn is_sole_member(&self) -> bool {
+        self.0.within(LOCAL_TIMEOUT).status().await.is_ok_and(|status| status.members.len() == 1)
+    }
+
+    /// A warning about the members that lack the changes so far.
     pub async fn unreached(&self) -> Vec<String> {
-        let (behind, old) = tokio::join!(self.members_behind(), self.old_gateways());
-        let behind = match behind {
-            Ok(names) if names.is_empty() => None,
-            Ok(names) => Some(format!(
+        match self.members_behind().await {
+            Ok(names) if names.is_empty() => Vec::new(),
+            Ok(names) => vec![format!(
                 "not reached: {}. A gateway there follows once its node has caught up, and makes no write with a \
                  revoked secret meanwhile",
                 names.join(", ")
-            )),
-            Err(error) => Some(format!("cannot tell which members were reached: {error}")),
-        };
-        let old =
-            old.into_iter().map(|name| format!("{name} ignores the cluster's tokens and revocations; upgrade it"));
-        behind.into_iter().chain(old).collect()
+            )],
+            Err(error) => vec![format!("cannot tell which members were reached: {error}")],
+        }
     }
 
     async fn members_behind(&self) -> Result<Vec<String>, ApiError> {
@@ -109,18 +113,6 @@ impl Node {
             }
             sleep(POLL_INTERVAL).await;
         }
-    }
-
-    /// A member that does not report its clients in time is among those that were not reached.
-    async fn old_gateways(&self) -> Vec<String> {
-        let members = self.0.upgrade().await.map(|upgrade| upgrade.members).unwrap_or_default();
-        let mut gateways = Vec::new();
-        for member in members {
-            let old = member.old_clients.iter().filter(|client| client.level < LEVEL_SETTINGS);
-            let old = old.filter(|client| client.name.contains("raftbank-httpd"));
-            gateways.extend(old.map(|client| format!("{} at {}", client.name, member.id)));
-        }
-        gateways
     }
 }
 

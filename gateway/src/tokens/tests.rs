@@ -8,7 +8,7 @@ use raftbank_client::api::settings::Setting;
 use super::chain::ChainTokens;
 use super::secret::PREFIX;
 use super::*;
-use crate::args::AddArgs;
+use crate::args::{AddArgs, Allow};
 use crate::config::Http;
 use crate::rights::Role;
 
@@ -52,6 +52,7 @@ fn args(name: &str, ids: Option<&str>) -> AddArgs {
         ids: ids.map(str::to_owned),
         expires: None,
         payees: Vec::new(),
+        allow: None,
         local: false,
         dev_secret_file: None,
     }
@@ -106,9 +107,11 @@ fn id_prefix_is_reserved_for_its_token() {
     let path = folder.path().join("tokens.toml");
     let [shop, other] = ["shop:", "other:"].map(|ids| add(&path, args(&ids[..4], Some(ids))).unwrap());
     let free = add(&path, args("free", None)).unwrap();
-    for ids in ["shop:", "sho", "shop:1"] {
+    for ids in ["shop:", "shop:1:"] {
         assert!(add(&path, args("late", Some(ids))).is_err(), "{ids}");
     }
+    let shorter = AddArgs { allow: Some(Allow::PartialPrefixes), ..args("late", Some("sho")) };
+    assert!(add(&path, shorter).is_err());
     let tokens = Tokens::load(&path).unwrap();
     let may =
         |secret: &str, id: &str| tokens.check_id(&tokens.find(secret).unwrap(), &RequestId::parse(id).unwrap()).is_ok();
@@ -344,7 +347,7 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_restriction() {
 fn spend_token_owns_its_name_and_only_what_was_written_since_its_creation() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
-    let spend = |name| AddArgs { roles: vec![Role::Spend], ..args(name, None) };
+    let spend = |name| AddArgs { roles: vec![Role::Spend], ..args(name, Some("ada:")) };
     assert!(add(&path, spend("root")).unwrap_err().to_string().contains("user"));
     let secret = add(&path, spend("ada")).unwrap();
     let token = Tokens::load(&path).unwrap().find(&secret).unwrap();
@@ -364,7 +367,8 @@ fn spend_token_owns_its_name_and_only_what_was_written_since_its_creation() {
 fn payees_survive_renewal_and_losing_them_ends_the_token() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
-    let spend = |payee: &str| AddArgs { roles: vec![Role::Spend], payees: vec![payee.to_owned()], ..args("ada", None) };
+    let spend =
+        |payee: &str| AddArgs { roles: vec![Role::Spend], payees: vec![payee.to_owned()], ..args("ada", Some("ada:")) };
     for payee in ["", "a,b", "*:shop"] {
         assert!(add(&path, spend(payee)).unwrap_err().to_string().contains("--payee"), "{payee}");
     }
@@ -380,6 +384,28 @@ fn payees_survive_renewal_and_losing_them_ends_the_token() {
         fs::write(&path, text.replace("payees =", edit)).unwrap();
         assert!(!works(&path, &secret), "{edit}");
         assert!(problems(&path).contains(problem), "{edit}");
+    }
+}
+
+#[test]
+fn empty_list_in_the_file_disables_its_token() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("tokens.toml");
+    let plain = args("plain", None);
+    let extended = AddArgs { up_to: vec!["5:EUR".to_owned()], payees: vec!["a".to_owned()], ..args("extended", None) };
+    for (new, list) in [
+        (&plain, r#"accounts = ["shop:*"]"#),
+        (&plain, r#"roles = ["pay", "read"]"#),
+        (&extended, r#"accounts = ["shop:*"]"#),
+        (&extended, r#"up_to = ["5:EUR"]"#),
+        (&extended, r#"roles = ["pay", "read"]"#),
+    ] {
+        fs::write(&path, "").unwrap();
+        let secret = add(&path, new.clone()).unwrap();
+        let key = list.split(' ').next().unwrap();
+        fs::write(&path, fs::read_to_string(&path).unwrap().replace(list, &format!("{key} = []"))).unwrap();
+        assert!(!works(&path, &secret), "{list}");
+        assert!(problems(&path).contains(&format!("`{key}` is empty")), "{list}: {}", problems(&path));
     }
 }
 
@@ -416,7 +442,7 @@ fn id_is_reserved_exactly_if_it_begins_with_a_prefix() {
 fn older_copy_of_the_chain_revives_no_secret_even_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let config = Http { tokens: folder.path().join("tokens.toml"), cluster_tokens: true, ..Http::default() };
-    let mut token = commands::token_of(args("shop", Some("shop:"))).unwrap();
+    let mut token = definition::token_of(args("shop", Some("shop:"))).unwrap();
     secret::assign(&mut token, "secret");
     let revocation = chain::revocation(token.sha256, "shop");
     let added = [chain::Secret { token: Arc::new(token.clone()), replaces: None }.setting()];
@@ -450,7 +476,7 @@ fn cluster_limits_the_number_and_size_of_tokens() {
     cluster::check_room(cluster::TOKENS_MAX).unwrap();
     assert!(cluster::check_room(cluster::TOKENS_MAX + 1).unwrap_err().to_string().contains("at most 50000 tokens"));
     let accounts = (0..10_000).map(|number| format!("shop:{number}")).collect();
-    let token = Arc::new(commands::token_of(AddArgs { accounts, ..args("shop", None) }).unwrap());
+    let token = Arc::new(definition::token_of(AddArgs { accounts, ..args("shop", None) }).unwrap());
     let refusal = cluster::setting_of(&chain::Secret { token, replaces: None }).unwrap_err();
     assert!(refusal.to_string().contains("by prefix"), "{refusal}");
 }

@@ -22,7 +22,9 @@ async fn only_an_audit_token_gets_the_chain_as_bankctl_exports_it() {
         assert_eq!(export(&auditor, &format!("&from={from}&to={to}")).text, printed, "{from} to {to}");
     }
     assert_eq!(export(&auditor, "&from=5&to=2").code(), "bad_range");
-    for token in [api.token.clone(), api.add_token("all --role read"), api.add_token("c --role spend --account a0")] {
+    for token in
+        [api.token.clone(), api.add_token("all --role read"), api.add_token("c --role spend --account a0 --ids c:")]
+    {
         assert_eq!(export(&token, "").code(), "not_permitted");
         let cookie = format!("raftbank={token}");
         assert_eq!(api.gateway.ask("", "GET /export?format=chain", &[("cookie", &cookie)], None).unwrap().status, 403);

@@ -50,7 +50,8 @@ async fn one_command_on_any_member_adds_rotates_and_revokes() {
         assert_eq!(gateway.ask(&first, "GET /v1/accounts/a1", &[], None).unwrap().status, 403);
         assert_eq!(status(gateway, &format!("{first}x")), 401);
     }
-    for (arguments, why) in [("add shop --role read", "already exists"), ("add b --role pay --ids shop", "overlaps")] {
+    for (arguments, why) in [("add shop --role read", "already exists"), ("add b --role pay --ids shop:b:", "overlaps")]
+    {
         let (exit_code, said) = run(&gateways[1], arguments);
         assert_eq!(exit_code, 2, "{said}");
         assert!(said.contains(why), "{said}");
@@ -58,9 +59,8 @@ async fn one_command_on_any_member_adds_rotates_and_revokes() {
 
     let second = token(&gateways[1], "renew shop");
     assert!(run(&gateways[0], "list").1.contains("--end-old: shop"));
-    let renewed = gateways[2].try_token(&["renew", "shop"]).unwrap();
-    assert!(String::from_utf8_lossy(&renewed.stderr).contains("at most two secrets"), "{renewed:?}");
-    let third = String::from_utf8(renewed.stdout).unwrap().trim().to_owned();
+    token(&gateways[2], "renew shop --end-old");
+    let third = token(&gateways[2], "renew shop");
     ends_everywhere(&gateways, &first);
     assert!(gateways.iter().all(|gateway| [&second, &third].map(|secret| status(gateway, secret)) == [200; 2]));
     token(&gateways[0], "renew shop --end-old");
@@ -100,7 +100,7 @@ async fn narrow_token_learns_nothing_of_other_tokens() {
     let id = block["requests"][0]["id"].as_str().unwrap_or_else(|| panic!("{block}"));
     assert_eq!(block["requests"][0]["verb"], "put");
     for role in ["read", "spend"] {
-        let narrow = token(gateway, &format!("add customer:{role} --role {role} --account a0"));
+        let narrow = token(gateway, &format!("add customer:{role} --role {role} --account a0 --ids {role}:"));
         for path in ["/v1/blocks/1", &format!("/v1/requests/{id}"), &format!("/v1/requests/{id}/receipt")] {
             assert_eq!(get(&narrow, path).status, 403, "{path}");
         }
@@ -160,7 +160,8 @@ async fn without_a_quorum_a_revocation_is_local_and_says_so() {
     let (exit_code, said) = run(&gateways[0], "revoke eve");
     assert_eq!(exit_code, 4, "{said}");
     assert!(said.contains("Revoked token eve only locally"), "{said}");
-    assert!(token(&gateways[0], "list").contains("(revoked only here)"));
+    assert_eq!(run(&gateways[0], "list").0, 4, "the list could be outdated");
+    assert!(token(&gateways[0], "list --local").contains("(revoked only here)"));
     assert_eq!(run(&gateways[0], "add new --role read").0, 4);
     let local = token(&gateways[0], "add new --role read --local");
 
@@ -182,11 +183,11 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     let (cluster, mut gateways) = start(Plan { level: 4, ..Plan::stable(3) }, false).await;
     let old = token(&gateways[0], "add eve --role pay --ids eve:");
     let eve = token(&gateways[0], "renew eve");
-    let kim = token(&gateways[0], "add customer:kim --role spend --account a0 --payee a1 --up-to 5 --expires 90d");
+    let kim = token(&gateways[0], "add customer:kim --role spend --account a0 --payee a1 --up-to 5 --ids k:");
     token(&gateways[0], "add gone --role pay --ids gone:");
     let (exit_code, said) = run(&gateways[0], "revoke gone");
-    assert_eq!(exit_code, 0, "{said}");
-    assert!(said.contains("token import"), "{said}");
+    assert_eq!(exit_code, 3, "{said}");
+    assert!(said.contains("only locally"), "{said}");
     let copy = fs::read(&gateways[0].tokens).unwrap();
     fs::write(&gateways[1].tokens, &copy).unwrap();
     let (exit_code, said) = run(&gateways[0], "import");
@@ -198,14 +199,15 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     let listed = token(&gateways[0], "list");
     let (exit_code, said) = run(&gateways[0], "import");
     assert_eq!(exit_code, 0, "{said}");
-    assert!(said.contains("cluster_tokens = true"), "{said}");
+    assert!(said.contains("Stop copying"), "{said}");
     assert!(!fs::read_to_string(&gateways[0].tokens).unwrap().contains("[[token]]"));
     assert!(listed.lines().all(|line| token(&gateways[0], "list").contains(line)), "{listed}");
     assert_eq!([&old, &eve, &kim].map(|secret| status(&gateways[0], secret)), [200; 3]);
     assert_eq!(status(&gateways[2], &eve), 401, "it has not opted in");
     token(&gateways[2], "import");
-    assert_eq!(pay(&gateways[2], &kim, "k"), 201);
-    assert_eq!([pay(&gateways[2], &kim, "gone:1"), pay(&gateways[2], &kim, "eve:1")], [403; 2]);
+    assert_eq!(pay(&gateways[2], &kim, "k:1"), 201);
+    let free = token(&gateways[2], "add free --role pay");
+    assert_eq!(["gone:1", "eve:1", "1"].map(|id| pay(&gateways[2], &free, id)), [403, 403, 201]);
 
     // The second gateway still uses only its copy of the file.
     token(&gateways[1], "revoke eve");
@@ -224,7 +226,7 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
     assert_eq!(run(&gateways[1], "add customer:kim --role read").0, 2, "the cluster has that name");
     // As a machine could write it that has never heard of the cluster's tokens.
     let elsewhere = Gateway::start_at(&cluster, &[cluster.socket(1)]).await.unwrap();
-    let mut add = elsewhere.token_command(&["add", "customer:kim", "--role", "read"]).unwrap();
+    let mut add = elsewhere.token_command(&["add", "customer:kim", "--role", "read", "--local"]).unwrap();
     add.env("RAFTBANK_HTTPD_BANK__NODES", cluster.file("none.sock"));
     let added = add.env("RAFTBANK_HTTPD_HTTP__TOKENS", cluster.file("rival.toml")).output().unwrap();
     let rival = String::from_utf8(added.stdout).unwrap().trim().to_owned();
@@ -236,6 +238,39 @@ async fn file_tokens_reach_no_further_until_they_are_imported() {
 }
 
 #[tokio::test]
+async fn revoking_a_file_token_reaches_the_gateways_that_have_a_copy() {
+    let (_cluster, gateways) = start(Plan::stable(2), false).await;
+    let secrets = ["eve", "typo", "earlier", "shop"].map(|name| token(&gateways[0], &format!("add {name} --role pay")));
+    let new = token(&gateways[0], "renew shop");
+    fs::copy(&gateways[0].tokens, &gateways[1].tokens).unwrap();
+    assert!(secrets.iter().all(|secret| status(&gateways[1], secret) == 200));
+    let text = fs::read_to_string(&gateways[0].tokens).unwrap();
+    fs::write(&gateways[0].tokens, text.replace("name = \"typo\"", "name = \"typo\"\nrole = 1")).unwrap();
+    token(&gateways[0], "revoke earlier --local");
+
+    for command in ["revoke eve", "revoke typo", "revoke earlier", "renew shop --end-old"] {
+        token(&gateways[0], command);
+    }
+    for secret in &secrets {
+        assert_eq!(pay(&gateways[1], secret, "late"), 401);
+        ends_everywhere(&gateways, secret);
+    }
+    assert!(run(&gateways[0], "import").1.contains("with their secrets: 1: shop."));
+    assert_eq!(status(&gateways[0], &new), 200);
+}
+
+#[tokio::test]
+async fn below_level_5_a_token_goes_into_the_file() {
+    let (_cluster, gateways) = start(Plan { level: 4, ..Plan::new(1) }, true).await;
+    let secret = token(&gateways[0], "add shop --role pay");
+    assert_eq!(status(&gateways[0], &secret), 200);
+    assert!(token(&gateways[0], "list").contains("shop"));
+    token(&gateways[0], "revoke shop");
+    assert_eq!(status(&gateways[0], &secret), 401);
+    assert_eq!(run(&gateways[0], "revoke nobody").0, 2);
+}
+
+#[tokio::test]
 async fn importing_an_older_copy_does_not_revive_what_a_file_has_revoked() {
     let (_cluster, gateways) = start(Plan::stable(3), false).await;
     let secrets = ["early", "late", "undone"].map(|name| token(&gateways[0], &format!("add {name} --role pay")));
@@ -243,11 +278,11 @@ async fn importing_an_older_copy_does_not_revive_what_a_file_has_revoked() {
     let copy = |from: usize, to: usize| fs::copy(&gateways[from].tokens, &gateways[to].tokens).unwrap();
     copy(0, 1);
     copy(0, 2);
-    token(&gateways[0], "revoke undone");
+    token(&gateways[0], "revoke undone --local");
     copy(1, 0);
     assert_eq!(status(&gateways[0], undone), 200, "as in every release");
-    token(&gateways[0], "revoke early");
-    token(&gateways[2], "revoke late");
+    token(&gateways[0], "revoke early --local");
+    token(&gateways[2], "revoke late --local");
 
     token(&gateways[0], "import");
     token(&gateways[1], "import");

@@ -144,9 +144,9 @@ async fn with_foreign_data() -> Api {
     api.commit(
         "/v1/transactions",
         "their-sweep",
-        &steps([json!({ "op": "draw", "from": ["secret:b"], "to": "secret:c" })]),
+        &steps([json!({ "op": "sweep", "from": ["secret:b"], "to": "secret:c" })]),
     );
-    control("/v1/attestations", "sums", json!({ "prefix": "" }));
+    control("/v1/attestations", "sums", json!({ "prefix": "*" }));
     api.commit("/v1/transfers", "last", &transfer("a0", "eve", "4"));
     api.commit("/v1/transfers", "last-ada", &transfer("a0", "ada", "4"));
     api
@@ -177,7 +177,7 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
         "credits" | "debits" => each(&|amount| json!({ "account": account, "amount": amount })),
         "accounts" => vec![json!({ "account": account }), json!({ "account": account, "overdraft": "0.001" })],
         "overdraft" => vec![json!({ "overdraft": "0.001" })],
-        "attestations" => vec![json!({ "prefix": account }), json!({ "prefix": "" })],
+        "attestations" => vec![json!({ "prefix": account }), json!({ "prefix": "*" })],
         "metadata" => vec![json!({ "metadata": { "k": "v" } })],
         "post" => too(by_id(), "final", false),
         "adjust" => by_id(),
@@ -188,7 +188,7 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
             all.extend(refunds().into_iter().map(|body| op("reverse", with(body, "request", id))));
             all.extend(each(&pay).into_iter().map(|body| op("transfer", body)));
             all.extend(each(&|amount| json!({ "op": "draw", "from": [account], "to": "a0", "amount": amount })));
-            all.push(json!({ "op": "draw", "from": [account], "to": "a0" }));
+            all.push(json!({ "op": "sweep", "from": [account], "to": "a0" }));
             all.extend(each(&|amount| json!({ "op": "open", "account": account, "overdraft": amount })));
             all.into_iter().map(|step| steps([step])).collect::<Vec<_>>()
         }
@@ -282,11 +282,14 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
             }
         }
     }
-    // Two forms offer every asset, as `/v1/assets` does. The login page asks for the token's secret.
+    // Two forms and one error list every asset, as `/v1/assets` does. The login page asks for the token's secret.
     let is_harmless = |what: &str| what.contains(" /login");
-    let responses = responses
-        .into_iter()
-        .map(|(what, text)| (what, text.replace("<option>USD", "").replace(r#"<option value="USD">USD"#, "")));
+    let responses = responses.into_iter().map(|(what, mut text)| {
+        for assets in ["<option>USD", r#"<option value="USD">USD"#, "the ledger has EUR, USD"] {
+            text = text.replace(assets, "");
+        }
+        (what, text)
+    });
     responses
         .filter(|(what, text)| leaks(text) && !is_harmless(what))
         .map(|(what, text)| format!("{what}: {text}"))
@@ -309,7 +312,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
     let description = api.get("/openapi.json").json;
     assert!(sweep(&api, &api.add_token("auditor --role audit"), &[("paid", "other")]).len() > 10, "leaks are noticed");
     for (name, roles) in [("spender", "spend"), ("staff", "read,pay,cash,approve,operate,force")] {
-        let token = api.add_token(&format!("{name} --role {roles} --account nobody:*"));
+        let token = api.add_token_without_ids(&format!("{name} --role {roles} --account nobody:*"));
         assert_eq!(sweep(&api, &token, &FOREIGN.map(|id| (id, "other"))), [""; 0], "{roles}");
 
         // Nor does a response depend on the kind of the request, or on whether an account exists.
@@ -337,7 +340,7 @@ async fn no_route_reveals_foreign_requests_to_any_role() {
         assert!(!form("paid").contains("already been submitted"));
         assert!(!form("refused").contains("value=\"web-"));
     }
-    assert!(!leaks(&events(&api, &api.add_token("eve --role spend --account eve"), "last")));
+    assert!(!leaks(&events(&api, &api.add_token("eve --role spend --account eve --ids eve:"), "last")));
 }
 
 #[tokio::test]
@@ -360,6 +363,7 @@ async fn foreign_lines_inherit_nothing_from_their_holds() {
     let received = events(&api, &narrow, "back/0");
     assert!(!leaks(&received), "{received}");
     assert!(received.contains("\"shop\""), "{received}");
+    assert!(!received.contains("\"a1\""), "the refund of a foreign step: {received}");
     assert_eq!(received.matches("own memo").count(), 3, "the hold, its capture and its refund: {received}");
     assert_eq!(sweep(&api, &narrow, &[("paid", "fees"), ("back", "fees")]), [""; 0]);
     for token in ["payer --role read --account a1", "auditor --role audit"] {
@@ -372,15 +376,44 @@ async fn foreign_lines_inherit_nothing_from_their_holds() {
 #[ignore = "slow, guards a guarantee"]
 async fn no_route_reveals_the_foreign_steps_of_a_shared_request() {
     let api = with_foreign_data().await;
-    let ada = api.add_token("ada --role spend --account ada --account ada:new --ids k:");
     let targets: Vec<_> = SHARED.into_iter().chain(["other-hold"]).map(|id| (id, "ada")).collect();
-    assert_eq!(sweep(&api, &ada, &targets), [""; 0]);
+    for roles in ["spend", "read", "pay,cash,approve,operate,force"] {
+        let ada = api.add_token(&format!("ada --role {roles} --account ada --account ada:new --ids k:"));
+        assert_eq!(sweep(&api, &ada, &targets), [""; 0], "{roles}");
+        api.gateway.token(&["revoke", "ada"]).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn new_token_does_not_see_what_an_earlier_author_of_its_name_wrote() {
+    let api = with_foreign_data().await;
+    api.gateway.token(&["revoke", "app"]).unwrap();
+    for role in ["read", "pay"] {
+        let heir = api.add_token(&format!("app --role {role} --account ada"));
+        assert_eq!(api.get_as(&heir, "/v1/requests/paid").status, 403, "{role}");
+        assert!(!leaks(&api.get_as(&heir, "/v1/requests/mixed").text), "{role}");
+        api.gateway.token(&["revoke", "app"]).unwrap();
+    }
 }
 
 #[tokio::test]
 async fn spend_token_sees_only_its_own_steps() {
+    sees_only_its_own_steps("spend").await;
+}
+
+#[tokio::test]
+async fn read_token_sees_only_its_own_steps() {
+    sees_only_its_own_steps("read").await;
+}
+
+#[tokio::test]
+async fn pay_token_sees_only_its_own_steps() {
+    sees_only_its_own_steps("pay").await;
+}
+
+async fn sees_only_its_own_steps(role: &str) {
     let api = with_foreign_data().await;
-    let ada = api.add_token("ada --role spend --account ada --account ada:new --ids k:");
+    let ada = api.add_token(&format!("ada --role {role} --account ada --account ada:new --ids k:"));
     assert_eq!(sweep(&api, &ada, &[("mixed", "ada"), ("failed", "ada")]), [""; 0]);
     let received = events(&api, &ada, "last-ada");
     assert!(!leaks(&received), "{received}");
@@ -414,17 +447,20 @@ async fn spend_token_sees_only_its_own_steps() {
     }
     assert!(!browse(&api, &ada, "GET /search?q=secret-zq", "").contains("Freeze"));
     assert_eq!(search("amount=20.00")["requests"][0]["id"], "failed");
+    let receipt = api.get_as(&ada, "/v1/requests/mixed/receipt");
+    assert_eq!(receipt.status, 200, "{}", receipt.text);
+    assert!(!receipt.json["receipt"].as_str().unwrap().starts_with("raftbank receipt v1\n"), "only its account's");
+    if role == "read" {
+        return;
+    }
 
     let page = browse(&api, &ada, "GET /refund?payment=mixed&id=k:form", "");
     assert!(page.contains("name=\"step-1\""), "{page}");
-    assert!(!page.contains("Value date"), "{page}");
+    assert_eq!(page.contains("Value date"), role == "pay", "{page}");
     let review = |amount| {
         browse(&api, &ada, &format!("GET /refund/review?payment=mixed&id=k:f&scope=steps&step-2={amount}"), "")
     };
     assert_eq!(["3", "3.000"].map(|amount| review(amount)[9..12].to_owned()), ["403", "403"], "a foreign step");
-    let whole = api.add_token("till --role pay --account ada");
-    assert!(leaks(&api.get_as(&whole, "/v1/requests/mixed").text), "pay keeps its rights");
-    assert_eq!(api.get_as(&whole, "/v1/requests/mixed/receipt").status, 200);
 }
 
 #[tokio::test]
@@ -436,7 +472,7 @@ async fn a_draw_hides_its_other_sources() {
     }
     let fund = |account: &str, amount: &str| api.commit("/v1/transfers", amount, &transfer("a0", account, amount));
     let draw = |from: &[&str], to: &str, amount: Option<&str>| {
-        let mut step = json!({ "op": "draw", "from": from, "to": to });
+        let mut step = json!({ "op": if amount.is_some() { "draw" } else { "sweep" }, "from": from, "to": to });
         if let Some(amount) = amount {
             step["amount"] = amount.into();
         }
@@ -459,7 +495,7 @@ async fn a_draw_hides_its_other_sources() {
     api.commit("/v1/transactions", "whole", &draw(&["promo"], "shop", Some("1")));
 
     for (account, role) in [("promo", "spend"), ("promo", "pay"), ("shop", "spend"), ("shop", "pay")] {
-        let token = api.add_token(&format!("{account}-{role} --role {role} --account {account}"));
+        let token = api.add_token_without_ids(&format!("{account}-{role} --role {role} --account {account}"));
         let ids = ["order", "back", "short", "swept", "nothing", "swept-back", "frozen"];
         assert_eq!(sweep(&api, &token, &ids.map(|id| (id, account))), [""; 0], "{account} {role}");
         let events = Value::from(api.poll(&token, "from=0", None).0).to_string();
@@ -477,7 +513,7 @@ async fn a_draw_hides_its_other_sources() {
         };
         assert_eq!(["swept", "swept-back", "whole"].map(is_whole), [false, false, true]);
     }
-    let owner = api.add_token("owner --role spend --account promo --account secret:*");
+    let owner = api.add_token("owner --role spend --account promo --account secret:* --ids owner:");
     assert_eq!(api.get_as(&owner, "/v1/requests/order").json["effects"], api.get("/v1/requests/order").json["effects"]);
     assert_eq!(api.get_as(&owner, "/v1/requests/order/receipt").status, 200);
 }
@@ -496,7 +532,7 @@ async fn the_cursor_of_a_search_confirms_no_guess() {
     let rows = (0..5_000).map(row).collect::<Vec<_>>();
     let batch = api.gateway.write(&payroll, "/v1/transfers/batch", "rows", &json!({ "transfers": rows })).unwrap();
     assert_eq!(batch.status, 200, "{}", batch.text);
-    for token in ["one --role spend --account ada", "two --role spend --account ada --account eve"] {
+    for token in ["one --role read --account ada", "two --role spend --account ada --account eve --ids two:"] {
         let token = api.add_token(token);
         let search = |query: &str| api.get_as(&token, &format!("/v1/search?{query}")).json;
         assert_eq!(search("meta=case:aml"), search("meta=case:none"));

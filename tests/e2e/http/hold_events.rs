@@ -26,7 +26,7 @@ async fn events_of_a_hold_have_its_metadata_and_the_day_of_the_history() {
     eventually("the expiry", || api.get("/v1/holds/expired").json["status"] == "expired");
     assert_eq!(api.get("/v1/requests/voided").json["hold"]["not_by"], "app");
 
-    let payer = api.add_token("payer --role spend --account a0");
+    let payer = api.add_token("payer --role spend --account a0 --ids payer:");
     for token in [&api.token, &payer] {
         let events = api.poll(token, "from=1", None).0;
         let event = |verb: &str| events.iter().find(|event| event["verb"] == verb).unwrap();
@@ -40,7 +40,7 @@ async fn events_of_a_hold_have_its_metadata_and_the_day_of_the_history() {
         assert_eq!(event("post")["memo"], memo);
     }
     for role in ["read", "spend"] {
-        let stranger = api.add_token(&format!("{role} --role {role} --account a2"));
+        let stranger = api.add_token(&format!("{role} --role {role} --account a2 --ids {role}:"));
         let events = Value::from(api.poll(&stranger, "from=1", None).0).to_string();
         assert!(events.contains("rest/1"), "{events}");
         assert!(!events.contains("secret"), "{events}");

@@ -12,7 +12,7 @@ fn by_name(to: &str) -> Vec<(String, Value)> {
     let mut four_eyes = hold("a0", to, "1");
     four_eyes["four_eyes"] = json!(true);
     let second = |step| steps([op("transfer", transfer("a0", "shop:1", "1")), step]);
-    let sweep = op("draw", json!({ "from": ["a0"], "to": to }));
+    let sources = json!({ "from": ["a0"], "to": to });
     let writes = [
         ("transfers", transfer("a0", to, "1")),
         ("transfers/linked", linked(&[("a0", "shop:1", "1"), ("a0", to, "1")])),
@@ -20,8 +20,8 @@ fn by_name(to: &str) -> Vec<(String, Value)> {
         ("holds", four_eyes),
         ("transactions", second(op("transfer", transfer("a0", to, "1")))),
         ("transactions", second(op("hold", with(hold("a0", to, "1"), "id", "step")))),
-        ("transactions", second(with(sweep.clone(), "amount", "1"))),
-        ("transactions", second(sweep)),
+        ("transactions", second(op("draw", with(sources.clone(), "amount", "1")))),
+        ("transactions", second(op("sweep", sources))),
     ];
     writes.map(|(path, body)| (path.to_owned(), body)).into()
 }
@@ -56,7 +56,7 @@ async fn a_token_pays_only_its_payees() {
     let api = Api::upgraded(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await;
     api.commit("/v1/accounts", "open", &json!({ "account": "shop:1", "asset": "EUR" }));
     api.commit("/v1/transfers", "fund", &transfer("a2", "shop:1", "10"));
-    let ada = api.add_token("ada --role spend --account a0 --account a2 --payee shop:* --payee a3");
+    let ada = api.add_token_without_ids("ada --role spend --account a0 --account a2 --payee shop:* --payee a3");
     let till = api.add_token("till --role pay,approve --account a0 --payee shop:*");
     let wide = api.add_token("wide --role pay,cash,approve,force --payee shop:* --payee world:EUR");
     let dry_run =
@@ -87,9 +87,9 @@ async fn a_token_pays_only_its_payees() {
     denial(&ada, "requests/no-paid/reverse", &json!({}));
     denial(&wide, "transfers", &json!({ "from": "a0", "to": "a2", "amount": "1", "force": true }));
 
-    let teller = api.add_token("teller --role cash --account a* --payee world");
-    let top_up = api.add_token("top-up --role cash --account a* --payee a0");
-    let euros = api.add_token("euros --role cash --account a* --payee world:EUR");
+    let teller = api.add_token("teller --role cash --account a* --payee world --allow partial-prefixes");
+    let top_up = api.add_token("top-up --role cash --account a* --payee a0 --allow partial-prefixes");
+    let euros = api.add_token("euros --role cash --account a* --payee world:EUR --allow partial-prefixes");
     for (token, wanted) in
         [(&teller, ["200", "200", DENIED]), (&top_up, [DENIED, DENIED, "200"]), (&euros, ["200", DENIED, DENIED])]
     {

@@ -1,15 +1,29 @@
 //! The rights and limits of a `spend` token.
 
+use std::fs;
+
 use raftbank_tests::cluster::Plan;
 use serde_json::json;
 
 use super::{Api, hold, op, steps, transfer, with};
 
+impl Api {
+    /// A `spend` token that may use any request id, as releases up to 0.9.0 stored it.
+    pub(super) fn add_token_without_ids(&self, arguments: &str) -> String {
+        let secret = self.add_token(&format!("{arguments} --ids removed:"));
+        let text = fs::read_to_string(&self.gateway.tokens).unwrap();
+        let edited = self.gateway.tokens.with_extension("edited");
+        fs::write(&edited, text.replace("ids = \"removed:\"\n", "")).unwrap();
+        fs::rename(edited, &self.gateway.tokens).unwrap();
+        secret
+    }
+}
+
 #[tokio::test]
 async fn a_hold_binds_the_customer_and_only_its_creator_posts_it() {
     let api = Api::upgraded(Plan::new(1)).await;
-    let ada = api.add_token("ada --role spend --account a0");
-    let shop = api.add_token("shop --role spend --account a1");
+    let ada = api.add_token_without_ids("ada --role spend --account a0");
+    let shop = api.add_token_without_ids("shop --role spend --account a1");
     let end = |token: &str, hold: &str, how: &str| {
         let single = |query| api.outcome(token, &format!("/v1/holds/{hold}/{how}{query}"), "end", &json!({}));
         let step = steps([op(how, json!({ "hold": hold }))]);
@@ -45,7 +59,7 @@ async fn a_hold_binds_the_customer_and_only_its_creator_posts_it() {
     assert_eq!(api.outcome(&ada, "/v1/transactions", "shadow", &shadowed), "422 hold_id_taken");
 
     api.gateway.token(&["revoke", "ada"]).unwrap();
-    let successor = api.add_token("ada --role spend --account a0");
+    let successor = api.add_token_without_ids("ada --role spend --account a0");
     assert_eq!(["own", "payout"].map(|hold| end(&successor, hold, "void")), [NO, NO], "a name is not inherited");
     let till = api.add_token("till --role pay --account a0");
     assert_eq!([end(&till, "card", "post"), end(&till, "card", "void")], ["200", "200"], "pay keeps its rights");
@@ -54,7 +68,9 @@ async fn a_hold_binds_the_customer_and_only_its_creator_posts_it() {
 #[tokio::test]
 async fn spend_token_pays_within_limits_and_cannot_backdate_or_open_accounts() {
     let api = Api::upgraded(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await;
-    let ada = api.add_token("ada --role spend --account a0 --account a1 --account ada:* --up-to 50:EUR --up-to 5:USD");
+    let ada = api.add_token_without_ids(
+        "ada --role spend --account a0 --account a1 --account ada:* --up-to 50:EUR --up-to 5:USD",
+    );
     api.commit("/v1/transfers", "in", &transfer("a2", "a0", "100"));
     api.commit("/v1/transactions", "mixed", &steps([op("transfer", transfer("a2", "a0", "9"))]));
     let dated = |body| with(body, "date", "2020-01-01");

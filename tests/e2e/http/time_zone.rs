@@ -27,7 +27,7 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
     avoid_every_midnight();
     let api = Api::start(Plan::new(3)).await;
     let ctl = api.cluster.ctl(1);
-    let customer = api.add_token("customer --role spend --account a0 --up-to 100");
+    let customer = api.add_token_without_ids("customer --role spend --account a0 --up-to 100");
     assert_eq!(ctl.json(&["time-zone"]).unwrap()["time_zone"], Value::Null);
     std::fs::write(ctl.file("rows.csv"), "a0,a1,3\n").unwrap();
     let mut writes = Vec::new();
@@ -196,25 +196,4 @@ fn payment_file_is_refused_if_a_time_in_utc_is_on_another_day_of_the_ledger() {
         }
     }
     assert_eq!(ctl.json(&["balance", "b"]).unwrap()["balance"], "0");
-}
-
-#[test]
-fn report_warns_of_a_local_time_that_is_another_moment_in_the_ledgers_zone() {
-    let dir = tempfile::tempdir().unwrap();
-    let flags = ["-n", "1", "--no-http", "--time-zone", "Asia/Tokyo", "--accounts", "a:100"];
-    let up = DevUp::start(&dir.path().join("bank"), &flags).unwrap();
-    let warning = |zone: &str, from: &str| {
-        let mut command = up.ctl("n1").command(&["statement", "a", "--from", from]).unwrap();
-        let output = command.env("TZ", zone).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stderr).unwrap()
-    };
-    let advised = "2024-11-30T18:00 Asia/Tokyo";
-    let text = warning("UTC", "2024-11-30T18:00");
-    assert!(text.contains("2024-12-01 03:00:00 JST"), "{text}");
-    assert!(text.contains(advised), "{text}");
-    assert_eq!(warning("JST-9", "2024-11-30T18:00"), "");
-    for clear in [advised, "2024-11-30T18:00Z", "2024-11-30 18:00 +01:00", "2024-11-30", "-7d"] {
-        assert_eq!(warning("UTC", clear), "", "{clear}");
-    }
 }

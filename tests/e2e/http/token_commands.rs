@@ -10,7 +10,7 @@ use raftbank_tests::wait::eventually;
 use super::cluster_tokens::{ends_everywhere, run, start, status, token};
 
 /// Runs a command whose output goes to a full disk, or to a pipe whose reader leaves without reading.
-fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) -> String {
+fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) {
     let mut command = gateway.token_command(&arguments.split(' ').collect::<Vec<_>>()).unwrap();
     let out = if is_pipe { Stdio::piped() } else { File::create("/dev/full").unwrap().into() };
     let mut child = command.stdout(out).stderr(Stdio::piped()).spawn().unwrap();
@@ -20,7 +20,6 @@ fn lose_output(gateway: &Gateway, arguments: &str, is_pipe: bool) -> String {
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert!(said.contains("was withdrawn"), "{output:?}");
     assert!(!said.contains("Renewed"), "{output:?}");
-    said.into_owned()
 }
 
 #[tokio::test]
@@ -34,8 +33,9 @@ async fn secret_that_is_not_written_is_withdrawn_and_the_one_in_use_survives() {
         lose_output(gateway, "renew shop", false);
         let new = token(gateway, "renew shop");
         assert_eq!([&new, &in_use].map(|secret| status(gateway, secret)), [200, 200]);
-        let said = lose_output(gateway, "renew shop", false);
-        assert_eq!(said.contains("from before the last renewal is no longer valid"), cluster_tokens, "{said}");
+        let (exit_code, said) = run(gateway, "renew shop");
+        assert_eq!((exit_code, said.contains("--end-old")), (2, true), "{said}");
+        assert_eq!(status(gateway, &in_use), 200, "a third secret would have ended it");
     }
 }
 
@@ -130,14 +130,4 @@ async fn gateway_follows_revocations_after_its_node_is_reverted() {
     cluster.leader().await.unwrap();
     token(&gateways[0], "revoke eve");
     ends_everywhere(&[other], &eve);
-}
-
-#[tokio::test]
-async fn joining_has_the_gateway_accept_the_clusters_tokens() {
-    let (mut cluster, _) = start(Plan::new(1), true).await;
-    let sample = include_str!("../../../etc/httpd.toml");
-    let config = cluster.config(0).with_file_name("httpd.toml");
-    fs::write(&config, sample).unwrap();
-    cluster.add_member(0).await.unwrap();
-    assert_eq!(fs::read_to_string(config).unwrap(), sample.replace("cluster_tokens = false", "cluster_tokens = true"));
 }

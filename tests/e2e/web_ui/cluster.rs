@@ -87,7 +87,7 @@ async fn only_unrestricted_tokens_see_the_log_and_the_chain() {
     market.get("/block?height=5").has(&[&nonce, "leading zero bit", &format!("Next block {next_hash}")]);
     market.get("/block?height=6").has(&[&format!("Previous block {hash}"), "Next block None yet"]);
 
-    let narrow = market.token("narrow", "--role spend,operate --account buyer");
+    let narrow = market.token("narrow", "--role spend,operate --account buyer --ids narrow:");
     let page = market.get_as(&narrow, "/");
     page.lacks(&["Logs", "Elections", "Head"]);
     assert!(!page.html.contains(&next_hash[..6]), "{}", page.html);
@@ -101,9 +101,9 @@ async fn only_unrestricted_tokens_see_the_log_and_the_chain() {
     let ready = market.send("", &format!("GET /readyz?cluster={id}"), "");
     assert_eq!(ready.status, 200, "{ready:?}");
     assert!(ready.html.contains(&id), "{ready:?}");
-    for other in ["", &"0".repeat(64)] {
+    for (other, status) in [("", 400), (&"0".repeat(64), 503)] {
         let refused = market.send("", &format!("GET /readyz?cluster={other}"), "");
-        assert_eq!(refused.status, 503, "{refused:?}");
+        assert_eq!(refused.status, status, "{refused:?}");
         assert!(!refused.html.contains(&id), "{refused:?}");
     }
 }

@@ -58,7 +58,7 @@ async fn wallets() -> Market {
         json!({ "op": "draw", "from": ["promo", "buyer"], "to": "seller", "amount": "15.07", "memo": "Trekking tent" });
     market.write("transactions", "tent", json!({ "steps": [draw], "metadata": { "order": "ORD-7" } }));
     market.transact("tent-back", json!([{ "op": "reverse", "request": "tent", "amount": "10.07" }]));
-    market.transact("sweep", json!([{ "op": "draw", "from": ["promo"], "to": "fees" }]));
+    market.transact("sweep", json!([{ "op": "sweep", "from": ["promo"], "to": "fees" }]));
     market.hold("stay", "100", false);
     market.transact("raise", json!([{ "op": "adjust", "hold": "stay", "amount": "150" }]));
     market.transact("night", json!([{ "op": "post", "hold": "stay", "amount": "60", "final": false }]));
@@ -142,7 +142,7 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
     market.get("/payments?account=sell").has(&["There is no account sell"]);
 
     for (name, role) in [("reader", "read"), ("spender", "spend")] {
-        let buyer = market.token(name, &format!("--role {role} --account buyer"));
+        let buyer = market.token(name, &format!("--role {role} --account buyer --ids {name}:"));
         let page = market.get_as(&buyer, "/payments?type=all");
         // Neither the refund of the fee nor the other source of the draw shows.
         page.has(&["1,200.00 EUR Captured Capture buyer seller Walnut", "10.07 EUR Refunded Draw buyer seller"]);
@@ -222,7 +222,7 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
     // A step on a foreign hold names none of that hold's accounts.
     market.transact("declined-both", json!([pay("promo", "fees", "1"), { "op": "void", "hold": "stay" }]));
     market.get_as(&promo, "/request?id=declined-both").has(&["1.00"]).lacks(&["buyer", "Walnut", "100.00"]);
-    let customer = market.token("customer", "--role spend --account buyer");
+    let customer = market.token("customer", "--role spend --account buyer --ids c:");
     market.transact(
         "declined-mix",
         json!([{ "op": "post", "hold": "stay", "amount": "1" }, pay("promo", "fees", "999")]),
@@ -254,7 +254,8 @@ async fn declined_steps_and_shared_refunds_have_their_own_amounts() {
     market.hold("open", "3", false);
     let tomorrow = Day::of(raftbank_os::time::now_ms() + 86_400_000).to_string();
     market.write("debits", "rent", json!({ "account": "buyer", "amount": "1", "date": tomorrow }));
-    let several = market.token("several", "--role spend --account fe* --account promo");
+    let several =
+        market.token("several", "--role spend --account fe* --account promo --ids s: --allow partial-prefixes");
     for token in [&market.admin, &buyer, &several] {
         market.check_filters(token);
     }

@@ -8,7 +8,7 @@ use super::Market;
 #[tokio::test]
 async fn customers_and_staff_get_account_receipts_and_balance_proofs() {
     let market = Market::start().await;
-    let buyer = market.token("buyer", "--role spend --account buyer");
+    let buyer = market.token("buyer", "--role spend --account buyer --ids buyer:");
     let keys = Keys::parse(&market.get_as(&buyer, "/keys.txt").html).unwrap();
     let download = "/receipt?file=receipt&id=capture-17&account=buyer";
     for (token, is_staff) in [(&buyer, false), (&market.admin, true)] {

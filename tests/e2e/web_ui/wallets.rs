@@ -47,7 +47,7 @@ fn captures_in_parts(market: &Market) {
     market.confirm(&market.admin, review.has(&["70.00 EUR seller → buyer"]), "/back", "");
     market.get("/refund?payment=stay").has(&["60.00 EUR 50.00 EUR left", "70.00 EUR Refunded"]);
 
-    let buyer = market.token("buyer", "--role spend --account buyer");
+    let buyer = market.token("buyer", "--role spend --account buyer --ids buyer:");
     for path in ["/request?id=stay", "/request?id=night-1", "/refund?payment=stay", "/refund?payment=night-1"] {
         market.get_as(&buyer, path).has(&["night-1"]).lacks(&["fees", "Commission", "6.00 EUR"]);
     }
@@ -119,12 +119,12 @@ fn draws(market: &Market) {
     market.confirm(&market.admin, review.has(&["27.00 EUR seller → buyer", "1.00 EUR seller → promo"]), "/back", "");
     market.get("/request?id=lunch").has(&["5.00 EUR 1.00 EUR refunded", "27.00 EUR 27.00 EUR refunded"]);
     for role in ["spend", "pay"] {
-        let promo = market.token(&format!("promo-{role}"), &format!("--role {role} --account promo"));
+        let promo = market.token(&format!("promo-{role}"), &format!("--role {role} --account promo --ids {role}:"));
         for path in ["/request?id=lunch", "/request?id=join", "/request?id=r4", "/refund?payment=lunch"] {
             market.get_as(&promo, path).lacks(&["voucher", "buyer", "32.00", "27.00", "28.00", "of 3"]);
         }
     }
-    market.steps("sweep", json!([{ "op": "draw", "from": ["voucher"], "to": "fees" }]));
+    market.steps("sweep", json!([{ "op": "sweep", "from": ["voucher"], "to": "fees" }]));
     market.get("/request?id=sweep").has(&["Sweep Completed", "Nothing was available"]);
     market.get("/account?name=voucher").has(&["Sweep, nothing moved"]);
 }

@@ -37,12 +37,13 @@ rights_are_kept() {
   echo nobody >"$STAGE/token.nobody"
   answers 401 ask n1 nobody /v1/accounts/alice
 }
-# As the guide has it for a second gateway: the copy belongs to root.
+# As after a restore: the copy belongs to root.
 copied_tokens_are_handed_over() {
   local file=/var/lib/raftbank-httpd/tokens.toml verb
+  token own --role read --local || return 1
   for verb in reload restart; do
     on n1 sh -c "cp $file $file.copy && mv $file.copy $file" && on n1 systemctl $verb raftbank-httpd || return 1
-    [ "$(on n1 stat -c %U $file)" = raftbank-httpd ] && gateway_serves || return 1
+    [ "$(on n1 stat -c %U $file)" = raftbank-httpd ] && answers 200 ask n1 own /v1/accounts/alice || return 1
   done
 }
 # What somebody gets who takes the gateway over: the nodes' sockets, and nothing else.

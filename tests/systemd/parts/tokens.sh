@@ -64,7 +64,7 @@ balancer_is_updated() {
 thief_gets_nowhere() {
   up_again n2 && host wait n2 >/dev/null || return 1
   refused on n2 raftbank-httpd token add thief --role pay 2>/dev/null && refused ctl n2 transfer alice bob 1 >/dev/null &&
-    refused grep thief <(on n1 raftbank-httpd token list) && all_serve && host lose n2
+    refused grep thief <(on n1 raftbank-httpd token list --local) && all_serve && host lose n2
 }
 staging_is_restored() {
   quietly on n1 systemctl start raftbank-backup && cp -r "$(host root n1)/var/backups/raftbank" "$STAGE/staged" &&

@@ -72,7 +72,7 @@ pub fn decline_reason(entry: &Entry, lines: &[EntryLine<'_>], rights: &Rights) -
     let mut culprit = Culprit::of_transaction(entry);
     let is_foreign_account = culprit.account.take_if(|account| !rights.sees(account)).is_some();
     let is_hidden = |step: &mut usize| !lines.iter().any(|line| line.step == *step && rights.sees_line(line));
-    let is_foreign_step = rights.is_confined() && !lines.is_empty() && culprit.step.take_if(is_hidden).is_some();
+    let is_foreign_step = !rights.sees_all() && !lines.is_empty() && culprit.step.take_if(is_hidden).is_some();
     // Otherwise the cause would seem to be about the movements that are shown.
     let whose = if is_foreign_account || is_foreign_step { " (not about your accounts)" } else { "" };
     Some(format!("{}{whose}", culprit.describe(&why.to_string())))

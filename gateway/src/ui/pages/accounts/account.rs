@@ -64,7 +64,7 @@ async fn show(visitor: Visitor, Query(params): Query<StatementParams>) -> Result
                 @if now.state.overdraft() != 0 && !is_closed {
                     dt { "Overdraft limit" } dd { (grouped(&asset.show_overdraft(now.state.overdraft()))) }
                 }
-                @if !visitor.caller.token.rights.is_confined() { (metadata(&described)) }
+                @if visitor.caller.token.rights.sees_all() { (metadata(&described)) }
             }
         }
         (statement)

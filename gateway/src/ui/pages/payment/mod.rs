@@ -32,7 +32,7 @@ use crate::ui::shared::amounts::money;
 use crate::ui::shared::error_page::ErrorPage;
 use crate::ui::shared::hold_history::HoldHistory;
 use crate::ui::shared::layout::{
-    count, forced, metadata, page_with_own_heading, pairs, request, stale_notice, text, time, url,
+    forced, metadata, page_with_own_heading, pairs, request, stale_notice, text, time, url,
 };
 use crate::ui::shared::payment_summary::{detail, is_forced, listed, tone};
 use crate::ui::shared::session::Visitor;
@@ -77,8 +77,6 @@ struct PaymentPage<'a> {
     is_stale: bool,
     /// The visible lines that the page is about.
     lines: Vec<EntryLine<'a>>,
-    /// How many lines of the request the visitor may not see.
-    hidden_lines: usize,
     /// The holds of `lines`, as they are now.
     holds: Vec<(RequestId, Pending)>,
     summary: Summary,
@@ -89,7 +87,6 @@ impl<'a> PaymentPage<'a> {
         let moved = &payment.request;
         let request_id = &moved.entry.request.id;
         let mut lines = visible_lines(&visitor.caller, moved);
-        let hidden_lines = moved.lines().len() - lines.len();
         let is_step = request_id.as_str() != id;
         retain_lines_of(id, request_id, &mut lines);
         if is_step && lines.is_empty() {
@@ -98,7 +95,7 @@ impl<'a> PaymentPage<'a> {
         let holds = holds_of(payment, &lines);
         let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
         let summary = Summary::of(&moved.entry, &lines, &progress, visitor.calendar.today());
-        Ok(Self { visitor, payment, id, is_step, is_stale, lines, hidden_lines, holds, summary })
+        Ok(Self { visitor, payment, id, is_step, is_stale, lines, holds, summary })
     }
 
     fn entry(&self) -> &Entry {
@@ -191,9 +188,6 @@ impl<'a> PaymentPage<'a> {
         html! { section.card {
             h2 { "Movements" }
             (table)
-            @if self.hidden_lines > 0 && !self.is_step && !visitor.caller.token.rights.is_confined() {
-                p.faint { "Not shown: " (count(self.hidden_lines as u64, "movement")) " between other accounts." }
-            }
         } }
     }
 

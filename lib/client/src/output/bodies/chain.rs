@@ -113,7 +113,7 @@ bodies! {
         request: String,
         /// Its step or leg that is refunded, from 0.
         step: u8,
-        /// Its position in the transaction, from 0. Present for a `spend` token, which sees only its own steps.
+        /// Its position in the transaction, from 0. Present for a restricted token, which sees only its own steps.
         index: u8,
         /// The accounts that a draw debits, in order.
         sources: Vec<String>,
