@@ -58,9 +58,10 @@ class Response:
         """For the log. The body stays out, because it can quote the request."""
         return f"HTTP {self.status} {self.code}" if "code" in self.body else f"HTTP {self.status}"
 
-    def is_stale(self, request: Request) -> bool:
-        """Whether no quorum has confirmed it. With `witnessed`, the mark means that the witnesses are behind."""
-        return self.body.get("stale") is True and "witnessed=true" not in request.path
+    @property
+    def is_stale(self) -> bool:
+        """Whether no quorum has confirmed it."""
+        return self.body.get("stale") is True
 
     @property
     def rows(self) -> list[Json]:

@@ -140,7 +140,7 @@ class Retries:
         now = time.monotonic()
         if now >= self._until or now - attempt.began > DEAD_SHARE * self._timeout:
             self._gateways.slow_at = now
-        if isinstance(result, Response) and result.is_stale(attempt.request):
+        if isinstance(result, Response) and result.is_stale:
             self._stale = result
             self._schedule.failed(attempt.link, "its answer is stale", REJECTED_S)
             return

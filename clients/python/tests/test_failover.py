@@ -118,13 +118,6 @@ class Safety(unittest.TestCase):
             for timeout in (0, -1, math.inf, math.nan, None):
                 self.assertRaises(ValueError, bank.with_timeout, timeout)
 
-    def test_a_checkpoint_whose_witnesses_lag_is_not_sought_elsewhere(self):
-        cosigned = "old " + "=" * 104
-        stale = answer(200, {"note": cosigned, "stale": True})
-        with Server(stale) as first, Server(answer(200, {"note": "new"})) as second:
-            with Bank([first.url, second.url], "secret") as bank:
-                self.assertEqual([bank.checkpoint(witnessed=True), bank.checkpoint()], [cosigned, "new"])
-
     def test_a_lost_dry_run_is_not_unknown(self):
         with Server(lose) as server, Bank(server.url, "secret", timeout=0.3) as bank:
             self.assertRaises(NotExecuted, bank.credit, "alice", 1, dry_run=True)

@@ -73,8 +73,8 @@ class Mirror(unittest.TestCase):
     def test_each_movement_is_copied_once_whatever_is_killed(self) -> None:
         bank = self.bank
         bank.transaction([Draw(["promo", "alice"], "shop", 30), NewHold("stay", "alice", "shop", 50, 3600),
-                          Post("stay", 20, final=False)], id="mixed", metadata={"order": "17"}, date="2025-11-05")
-        bank.linked([Transfer("alice", "shop", 1), Transfer("shop", "promo", 1)])
+                          Post("stay", 20, final=False)], id="mixed", metadata={"order": "17"})
+        bank.linked([Transfer("alice", "shop", 1), Transfer("shop", "promo", 1)], date="2025-11-05")
         bank.refund("mixed", step=0)
         bank.debit("kim", 200, ODD, id="odd", metadata={"note": ODD})
         self.assertRaises(Refused, bank.transaction, [Transfer("alice", "shop", 1), Transfer("promo", "shop", 99)])
@@ -126,7 +126,7 @@ class Mirror(unittest.TestCase):
     def check_links(self) -> None:
         """Captures and refunds name their hold, payment and order, also in a table that predates those columns."""
         bank = self.bank
-        bank.transfer("alice", "shop", 100, id="paid", metadata={"order": "2"})
+        bank.transfer("alice", "shop", 100, id="paid", date="2025-11-05", metadata={"order": "2"})
         bank.refund("paid", 30, id="x1", date="2025-11-06")
         bank.refund("paid", force=True, id="x2", metadata={"why": "fraud"})
         for order in "3456":

@@ -100,7 +100,7 @@ OTHER_METHODS = {"close", "with_headers", "with_timeout", "credit", "debit", "po
 # Options of the medium: local files and the local node; cursors and the event stream's protocol.
 OTHER_OPTIONS = (
     set("""socket relay-socket output excel by timeout help local checkpoint request-out id-prefix columns delimiter
-           node json decimal-mark date-order encoding skip-lines no-quotes allow""".split()),
+           node json decimal-mark date-order encoding skip-lines no-quotes allow ignore-column""".split()),
     {"after", "limit", "last-event-id", "event-stream-version"},
     {"self", "after", "limit", "silence"},
 )

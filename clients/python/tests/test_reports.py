@@ -30,7 +30,8 @@ class Reports(unittest.TestCase):
         sale = bank.transaction([Post("one", 20), Transfer("shop", "fees", 2), Void("two")], id="sale",
                                 date=datetime.date(2025, 11, 5), metadata={"order": "a:b&c"})
         self.assertEqual([(effect.step, effect.amount) for effect in sale.effects], [(0, 20), (2, 30)])
-        self.assertEqual(len(bank.refund("sale", "0.50", step=1, date="2025-11-04", id="fee").warnings), 1)
+        self.assertRaises(WrongUsage, bank.refund, "sale", "0.50", step=1, date="2025-11-04", id="fee")
+        bank.refund("sale", "0.50", step=1, date="2025-11-05", id="fee")
         shown = bank.request("sale")
         self.assertEqual((shown.date, shown.metadata, shown.steps[1].to), ("2025-11-05", {"order": "a:b&c"}, "fees"))
         self.assertEqual([part.refunded for part in shown.refundable], [0, Decimal("0.50")])
@@ -62,26 +63,27 @@ class Reports(unittest.TestCase):
     def test_totals_and_attestations(self):
         bank = self.bank
         owed = [Total(1, Decimal(100), Decimal(0), "EUR")]
-        first = bank.attest("al", id="owed")
+        first = bank.attest("al*", id="owed")
         self.assertEqual((first.totals, first.as_of), (owed, first.height - 1))
         bank.debit("alice", 30)
-        for again in (bank.attest("al", id="owed"), bank.request("owed")):
+        for again in (bank.attest("al*", id="owed"), bank.request("owed")):
             self.assertEqual((again.totals, again.as_of), (owed, first.as_of))
-        self.assertEqual(bank.totals("al", at=first.as_of), owed)
-        self.assertEqual((bank.totals("al")[0].positive, bank.totals("nobody")), (70, []))
-        self.assertRaises(WrongUsage, bank.attest, "al*")
+        self.assertEqual(bank.totals("al*", at=first.as_of), owed)
+        self.assertEqual((bank.totals("al*")[0].positive, bank.totals("nobody")), (70, []))
+        for prefix in ("al", ""):
+            self.assertRaises(WrongUsage, bank.attest, prefix)
 
     def test_turnover(self):
         bank = self.bank
         bank.credit("alice", "7.50", date="2025-11-03")
         bank.debit("alice", "0.50", date="2025-12-01")
-        rows = bank.turnover("al", datetime.date(2025, 12, 1), "2025-12-31")
+        rows = bank.turnover("al*", datetime.date(2025, 12, 1), "2025-12-31")
         self.assertEqual([(row.account, row.opening, row.in_, row.out, row.closing) for row in rows],
                          [("alice", Decimal("7.50"), 0, Decimal("0.50"), 7)])
-        rows = bank.turnover("al", to="2025-12-31", group="month")
+        rows = bank.turnover("al*", to="2025-12-31", group="month")
         self.assertEqual([(row.month, row.asset, row.in_ - row.out) for row in rows],
                          [("2025-11", "EUR", Decimal("7.50")), ("2025-12", "EUR", Decimal("-0.50"))])
-        self.assertRaises(WrongUsage, list, bank.turnover("al", 5))
+        self.assertRaises(WrongUsage, list, bank.turnover("al*", 5))
         bank.open("alice2")
         bank.credit("alice2", "1")
         self.assertEqual([row.account for row in bank.turnover("alice", exact=True)], ["alice"])

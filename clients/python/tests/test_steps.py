@@ -80,7 +80,7 @@ class RealBank(unittest.TestCase):
         cls.addClassCleanup(cls.unprivileged.close)
 
     def open(self, account: str, amount: int) -> None:
-        self.bank.transaction([Open(account, "EUR"), Transfer("funds", account, amount)])
+        self.bank.transaction([Open(account, "EUR"), Transfer("funds", account, amount)], date="2025-11-01")
 
     def test_draws_and_sweeps(self) -> None:
         bank = self.bank
@@ -132,13 +132,14 @@ class RealBank(unittest.TestCase):
         self.assertEqual(effects(bank.refund("night")), [("shop", "guest", 60)])
         self.assertEqual(sum(effect.amount for effect in bank.refund("stay").effects), 50)
 
-    def test_a_refund_that_includes_a_later_capture_warns(self) -> None:
+    def test_a_refund_that_includes_a_later_capture_is_refused(self) -> None:
         bank = self.bank
         self.open("lodger", 100)
         bank.hold("lodger", "shop", 100, 3600, id="room")
         bank.transaction([Post("room", 60), NewHold("rest", "lodger", "shop", 40, 3600)], id="night-1")
         bank.post("rest", id="night-2")
-        self.assertEqual(len(bank.refund("night-1", dry_run=True).warnings), 1)
+        self.assertRaisesRegex(WrongUsage, "step", bank.refund, "night-1")
+        self.assertEqual(effects(bank.refund("night-1", step=0)), [("shop", "lodger", 60)])
 
     def test_forced_payments_are_marked(self) -> None:
         bank = self.bank

@@ -33,8 +33,7 @@ export class Client {
 
   read(path: string, options: Values & CallOptions, expects: "json" | "file" = "json"): Promise<Values> {
     const { signal, timeout_ms, headers, ...query } = options;
-    const request = { path: target(path, query), expects, isWitnessed: Boolean(query.witnessed) };
-    return this.#send(new Call(), request, { signal, timeout_ms, headers });
+    return this.#send(new Call(), { path: target(path, query), expects }, { signal, timeout_ms, headers });
   }
 
   events(options: EventOptions): EventStream {

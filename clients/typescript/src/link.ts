@@ -17,8 +17,6 @@ export interface Request {
   headers?: Record<string, string>;
   signal?: AbortSignal;
   expects: "json" | "file" | "stream";
-  /** Then `stale` means that the witnesses lag, which no other gateway can mend. */
-  isWitnessed?: boolean;
   /** It is a watch's probe. */
   isWatching?: boolean;
 }

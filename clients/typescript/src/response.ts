@@ -53,7 +53,7 @@ export function isRejection(response: Response): boolean {
 
 /** Whether no quorum has confirmed this answer, so that another gateway may have a newer one. */
 export function isStale(request: Request, { status, body }: Response): boolean {
-  return body.stale === true && status < 300 && request.body === undefined && !request.isWitnessed;
+  return body.stale === true && status < 300 && request.body === undefined;
 }
 
 /** Whether a write, or a row of a batch, was committed or refused just now, which takes a quorum. */

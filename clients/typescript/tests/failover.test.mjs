@@ -11,7 +11,7 @@ import { all, committed, json, PAYMENT, problem, raw, serve } from "./server.mjs
 
 const silent = () => {};
 const current = json(200, { id: "x" });
-const stale = json(200, { id: "x", stale: true, note: `— witness ${"A".repeat(104)}\n` });
+const stale = json(200, { id: "x", stale: true });
 
 function connect(t, ...gateways) {
   const warn = t.mock.method(console, "warn", () => {});
@@ -110,13 +110,6 @@ test("an abort leaves a gateway only if no other call has heard from it", async 
   await abortAfter(() => {});
   assert.equal(other.seen.length, 1);
   assert.deepEqual(warnings(), [`raftbank: leaving the gateway ${busy.url}: no response in time`]);
-});
-
-test("lagging witnesses are no reason to ask another gateway", async (t) => {
-  const other = await serve(t, current);
-  const { bank } = connect(t, await serve(t, stale), other);
-  assert.equal((await bank.checkpoint({ witnessed: true })).stale, true);
-  assert.equal(other.seen.length, 0);
 });
 
 test("a stale answer outranks a rejection, but not an abort", async (t) => {

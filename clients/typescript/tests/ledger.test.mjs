@@ -82,7 +82,7 @@ test("reports and pages", async () => {
   assert.equal((await bank.block(found.height)).requests[0].id, "..");
   assert.equal((await bank.balance("ada", { at: found.height })).balance, "90.00");
   assert.equal((await all(bank.events({ from: found.height, follow: false })))[0].id, "..");
-  assert.deepEqual((await bank.attest({ prefix: "a" })).totals, (await bank.totals({ prefix: "a" })).totals);
+  assert.deepEqual((await bank.attest({ prefix: "a*" })).totals, (await bank.totals({ prefix: "a*" })).totals);
   const turnover = await all(bank.turnover({ limit: 1 }));
   const { opening, in: moneyIn, out, closing } = await bank.statement("ada");
   assert.deepEqual(turnover[0], { account: "ada", asset: "EUR", opening, in: moneyIn, out, closing });
