@@ -42,6 +42,10 @@ class Probe:
     transfers: int
 
     @property
+    def block(self) -> str:
+        return f"block:{self.height}"
+
+    @property
     def span_from(self) -> int:
         """The first of the blocks up to this one that hold about ROWS transfers."""
         return max(1, self.height + 1 - max(1, ROWS // self.transfers))
@@ -73,8 +77,9 @@ def timed(cluster: Cluster, *words: object, rows: str | None = None) -> Timing:
 
 def statement_words(cluster: Cluster, probe: Probe) -> list[object]:
     """The statement with the last ROWS postings up to the probe, rounded up to whole blocks."""
-    postings = cluster.ctl("history", SUBJECT, "--to", probe.height, "--limit", ROWS)["postings"]
-    return ["statement", SUBJECT, "--from", min(posting["height"] for posting in postings), "--to", probe.height]
+    postings = cluster.ctl("history", SUBJECT, "--to", probe.block, "--limit", ROWS)["postings"]
+    first = min(posting["height"] for posting in postings)
+    return ["statement", SUBJECT, "--from", f"block:{first}", "--to", probe.block]
 
 
 def retry(cluster: Cluster, probe: Probe) -> Timing:
@@ -110,18 +115,18 @@ QUERIES: dict[str, Callable[[Cluster, Probe], Timing]] = {
     "history": lambda cluster, _: timed(cluster, "history", SUBJECT, "--limit", 20, rows="postings"),
     "show": lambda cluster, probe: timed(cluster, "show", probe.transfer["id"]),
     "receipt": lambda cluster, probe: timed(cluster, "receipt", probe.transfer["id"]),
-    "balance_at_height": lambda cluster, probe: timed(cluster, "balance", SUBJECT, "--at", probe.height),
+    "balance_at_height": lambda cluster, probe: timed(cluster, "balance", SUBJECT, "--at", probe.block),
     "balance_at_date": lambda cluster, probe: timed(cluster, "balance", SUBJECT, "--at", probe.date),
     "retry": retry,
     "empty_statement": lambda cluster, _: timed(cluster, "statement", IDLE, "--from", 0, rows="postings"),
     "statement": lambda cluster, probe: timed(cluster, *statement_words(cluster, probe), rows="postings"),
-    "trial_balance": lambda cluster, probe: timed(cluster, "accounts", "--at", probe.height, rows="accounts"),
+    "trial_balance": lambda cluster, probe: timed(cluster, "accounts", "--at", probe.block, rows="accounts"),
     "find_account": lambda cluster, _: timed(cluster, "find", "--account", ORDINARY, rows="payments"),
     "find_span": lambda cluster, probe: timed(
-        cluster, "find", "--from", probe.span_from, "--to", probe.height, rows="payments"
+        cluster, "find", "--from", f"block:{probe.span_from}", "--to", probe.block, rows="payments"
     ),
     "events": events,
-    "proof": lambda cluster, probe: timed(cluster, "balance", SUBJECT, "--at", probe.height, "--proof"),
+    "proof": lambda cluster, probe: timed(cluster, "balance", SUBJECT, "--at", probe.block, "--proof"),
 }
 
 
@@ -139,7 +144,7 @@ def measure(cluster: Cluster, name: str, places: list[Probe]) -> Json:
 def beside_reports(cluster: Cluster, places: list[Probe], accounts: int, seconds: int) -> Json:
     """Payment latency alone, and while REPORTS clients request statements and trial balances back to back."""
     reports = [statement_words(cluster, probe) for probe in places]
-    reports += [["accounts", "--at", probe.height] for probe in places]
+    reports += [["accounts", "--at", probe.block] for probe in places]
     stop = threading.Event()
 
     def report(number: int) -> int:
