@@ -3,8 +3,8 @@
 //! An event's id is its position in the chain, so a client can resume at any gateway and receives each event exactly
 //! once. No per-client state is kept: missed events are read from the blocks again.
 //!
-//! Ledger events have no name. A stream starts with the named event `ready`. It ends with `unavailable` if it fails, and
-//! with `caught_up` if it does not follow the chain.
+//! Ledger events have no name. A stream starts with the named event `ready`. It ends with `unavailable` if it fails,
+//! and with `caught_up` if it does not follow the chain.
 
 use std::convert::Infallible;
 use std::future::ready;

@@ -81,7 +81,7 @@ impl Download {
     }
 }
 
-/// A download that is streamed. Its response has it as an extension, so that [`delimited`] can keep it within its limits.
+/// A download that is streamed. Its response has it as an extension, so that its limits cover [`delimited`].
 #[derive(Debug)]
 struct LongDownload {
     download: Download,

@@ -71,9 +71,9 @@ struct Export {
     /// Add a first line `; raftbank begin NONCE` and, if the export is complete, a last line `; raftbank end NONCE`.
     framed: Option<bool>,
     /// `PREFIX=TYPE`, for hledger and beancount: gives the accounts under the prefix the type `asset`, `liability`,
-    /// `equity`, `income` or `expense`, and uses accountants' signs. Repeatable; the longest prefix wins. `sales` covers
-    /// `sales:eu`, but only `sales*` covers `salestax`. A prefix that no account has is an error. Other accounts are
-    /// liabilities, and `world` is an asset.
+    /// `equity`, `income` or `expense`, and uses accountants' signs. Repeatable; the longest prefix wins. `sales`
+    /// covers `sales:eu`, but only `sales*` covers `salestax`. A prefix that no account has is an error. Other accounts
+    /// are liabilities, and `world` is an asset.
     #[expect(dead_code, reason = "it is here for the API's description, and is read as a repeated parameter")]
     account_type: Option<Vec<String>>,
 }
