@@ -68,21 +68,57 @@ pub fn cell(text: &str) -> String {
 }
 
 /// Like [`cell`], for a name, id or memo in a file that only people open. An apostrophe also protects what a
-/// spreadsheet would turn into a different number, a date or a time, such as `0017`, `12e3` or `1-2`.
+/// spreadsheet would change, and any other punctuated number, which one may change in some locale.
 #[must_use]
 pub fn text_cell(text: &str) -> String {
-    // Excel shows longer integers in scientific notation.
-    let survives = text.len() <= 11 && text.parse::<u64>().is_ok_and(|number| number.to_string() == text);
-    let is_numeric = text.contains(|c: char| c.is_ascii_digit())
+    let is_punctuated = text.contains(|c: char| c.is_ascii_digit())
+        && !is_digits(text)
         && text.chars().all(|c| c.is_ascii_digit() || " .,:/-+%eE".contains(c));
     let cell = cell(text);
-    if is_numeric && !survives && !cell.starts_with('\'') { format!("'{cell}") } else { cell }
+    if (spreadsheet_changes(text) || is_punctuated) && !cell.starts_with('\'') { format!("'{cell}") } else { cell }
+}
+
+/// Whether a spreadsheet that opens and saves a CSV file would change this id, because it reads it as a number
+/// (`0017`, `12e3`), a time (`12:30`), a date (`1-2`, `MAR-1`), a truth value or a formula.
+#[must_use]
+pub fn spreadsheet_changes(text: &str) -> bool {
+    if is_digits(text) {
+        // Excel writes longer integers in scientific notation.
+        return text.len() > 11 || (text.len() > 1 && text.starts_with('0'));
+    }
+    let is_number = text.contains(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_ok();
+    let is_time = text.contains(':') && text.split([':', '.']).all(is_digits);
+    let is_truth = ["true", "false"].iter().any(|word| word.eq_ignore_ascii_case(text));
+    is_number || is_time || is_truth || text.starts_with('-') || is_date_like(text)
+}
+
+/// Two or three parts that could be a day, a month and a year: `1-2`, `2026-11`, `1.2.26`, `SEPT2`, `1 Mar 2026`.
+fn is_date_like(text: &str) -> bool {
+    const MONTHS: &str = "january february march april may june july august september october november december";
+    let mut numbers = Vec::new();
+    let mut names = 0;
+    for part in text.split(['-', '.', '/', ',', ' ']) {
+        for run in part.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit()) {
+            let run = String::from_utf8_lossy(run).to_lowercase();
+            match (run.len(), run.parse::<u16>()) {
+                (1 | 2, Ok(number)) | (4, Ok(number @ 1900..)) => numbers.push(number),
+                (3.., _) if MONTHS.split(' ').any(|month| month.starts_with(&run)) => names += 1,
+                _ => return false,
+            }
+        }
+    }
+    let has_month = names == 1 || (names == 0 && numbers.iter().any(|number| (1..=12).contains(number)));
+    has_month && (2..=3).contains(&(names + numbers.len()))
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn is_decimal(text: &str) -> bool {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
-    [whole, fraction].iter().all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()))
+    is_digits(whole) && is_digits(fraction)
 }
 
 /// Appends a CSV row (RFC 4180, with a line feed). Cells with a semicolon are quoted too, for importers that split at
@@ -141,6 +177,19 @@ mod tests {
         }
         for text in ["17", "0", "order-17", "e", ""] {
             assert_eq!(text_cell(text), text);
+        }
+    }
+
+    #[test]
+    fn ids_that_a_spreadsheet_changes_are_known_and_protected() {
+        let changed = "000417 123456789012 1E5 1.10 12:30 1-2 2026-11 2026-11-30 1.2.26 MAR-1 1-mar SEPT2 dec2026 true";
+        for id in changed.split(' ') {
+            assert!(spreadsheet_changes(id), "{id}");
+            assert_eq!(text_cell(id), format!("'{id}"));
+        }
+        let kept = "0 1 417 12345678901 inv-417 dec:3 2026-11:3 2026-0417 2026-47 wage-nov-1 may mar-417 e1 nan 1a";
+        for id in kept.split(' ') {
+            assert!(!spreadsheet_changes(id), "{id}");
         }
     }
 
