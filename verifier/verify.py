@@ -203,21 +203,14 @@ def unb64(text, what, size=None):
     need(size is None or len(data) == size, f"{what} has {len(data)} bytes, not {size}")
     return data
 
-WINDOWS_1252 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(0x80, 0xa0)}
-
 def normalize(data: bytes) -> bytes:
     """Undoes what e-mail and editors do to a file: its encoding, its line ends, blanks around lines and text."""
     need(len(data) <= 4 * MAX_FILE, f"a file has more than {MAX_FILE} bytes")
-    encoding = "utf-8"
-    if data[:2] == b"\xff\xfe" or data[1:2] == b"\0":
-        encoding = "utf-16-le"
-    elif data[:2] == b"\xfe\xff" or data[:1] == b"\0":
-        encoding = "utf-16-be"
+    encoding = "UTF-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "UTF-8"
     try:
         text = data.decode(encoding)
     except ValueError:
-        need(encoding == "utf-8", "a file is not valid UTF-16")
-        text = data.decode("latin-1").translate(WINDOWS_1252)
+        raise Invalid(f"a file is not valid {encoding}; use the original file, or save it as UTF-8") from None
     need(text.strip(), "a file is empty")
     lines = (part for line in text.lstrip("\ufeff").split("\n") for part in line.rstrip("\r").split("\r"))
     return ("\n".join(line.strip(" \t\xa0") for line in lines).strip("\n") + "\n").encode()

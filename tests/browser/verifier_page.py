@@ -164,8 +164,8 @@ class VerifierPage(Case):
     def test_a_file_is_read_anew_in_every_encoding(self) -> None:
         browser, text, path = self.browser, vector("receipt-r1.txt"), self.folder / "receipt.txt"
         browser.keys("#keys-file", str(VECTORS / "keys.txt"))
-        for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252"):
-            path.write_bytes(text.replace("\n", "\r\n").encode(encoding))
+        for encoding in ("utf-8", "utf-16-le", "utf-16-be"):
+            path.write_bytes(f"\ufeff{text}".replace("\n", "\r\n").encode(encoding))
             browser.keys("#receipt-file", str(path))
             browser.until(self.is_blank)
             browser.click("button.main")

@@ -1,6 +1,6 @@
 // Files as lines and fields: "Canonical text" in docs/reference/formats.md.
 import { base64 } from "./bytes.mjs";
-import { need, shown } from "./errors.mjs";
+import { Invalid, need, shown } from "./errors.mjs";
 
 const FILE_MAX = 4 << 20;
 /** The size of a file before it is normalised. */
@@ -21,19 +21,15 @@ function trimmed(text, atStart, atEnd = atStart) {
   return text.slice(start, end);
 }
 
-/** The text of a file in UTF-8, UTF-16 or Windows-1252. */
+/** The text of a file in UTF-8, or in UTF-16 with a byte order mark. */
 export function textOfFile(bytes) {
   need(bytes.length <= INPUT_MAX, "a file is too long");
-  const [first, second] = bytes;
-  const encoding = first === 0xff && second === 0xfe || second === 0 ? "utf-16le"
-    : first === 0xfe && second === 0xff || first === 0 ? "utf-16be" : "utf-8";
+  const encoding = { "255,254": "UTF-16LE", "254,255": "UTF-16BE" }[`${bytes[0]},${bytes[1]}`] ?? "UTF-8";
   let text;
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
-    need(encoding === "utf-8", "the file is not valid UTF-16");
-    // Unless it streams, Node 20 decodes this as Latin-1, which lacks the dash of a signature line.
-    text = new TextDecoder("windows-1252").decode(bytes, { stream: true });
+    throw new Invalid(`the file is not valid ${encoding}; use the original file, or save it as UTF-8`);
   }
   need(text.trim(), "the file is empty");
   return normalized(text);

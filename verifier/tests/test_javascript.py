@@ -94,11 +94,13 @@ class JavaScript(unittest.TestCase):
             found = verify_all([[flipped + proof[end:], keys] for flipped in flips(proof[:end])])
             self.assertEqual([each for each in found if each not in (2, 6)], [], mark)
 
-    def test_files_are_read_in_every_encoding(self) -> None:
+    def test_files_are_read_by_their_byte_order_mark(self) -> None:
         texts = [(VECTORS / name).read_text("utf-8").replace("\n", " \r\n") for name in ("receipt-r1.txt", "keys.txt")]
-        calls = [[text.encode(encoding) for text in texts]
-                 for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252")]
+        calls = [[f"\ufeff{text}".encode(encoding) for text in texts]
+                 for encoding in ("utf-8", "utf-16-le", "utf-16-be")]
         self.assertEqual(verify_all(calls), [verify.verify(*texts)] * len(calls))
+        unmarked = [[text.encode(encoding) for text in texts] for encoding in ("utf-16-le", "cp1252")]
+        self.assertEqual(verify_all(unmarked), [6, 6])
 
     def test_a_balance_is_counted_only_if_the_total_can_include_it(self) -> None:
         keys, *proofs = ((VECTORS / f"attested-{name}.txt").read_text("utf-8")

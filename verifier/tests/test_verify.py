@@ -65,11 +65,19 @@ class CommandLine(Case):
 
     def test_a_resaved_receipt_verifies_and_an_altered_one_does_not(self):
         text = (VECTORS / "receipt-r1.txt").read_text(encoding="utf-8").replace("\n", "\r\n")
-        for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252"):
+        for encoding in ("utf-8", "utf-16-le", "utf-16-be"):
             for code, saved in [(0, text), (6, text.replace('"amount":"5"', '"amount":"6"'))]:
                 with self.subTest(encoding=encoding, code=code):
-                    got = self.run_verify("receipt", "-", "--keys", "keys.txt", folder=VECTORS, stdin=saved.encode(encoding))
+                    marked = f"\ufeff{saved}".encode(encoding)
+                    got = self.run_verify("receipt", "-", "--keys", "keys.txt", folder=VECTORS, stdin=marked)
                     self.assertEqual(got[0], code, got)
+
+    def test_an_encoding_is_never_guessed(self) -> None:
+        text = (VECTORS / "receipt-r1.txt").read_text(encoding="utf-8")
+        for encoding in ("utf-16-le", "cp1252"):
+            got = self.run_verify("receipt", "-", "--keys", "keys.txt", folder=VECTORS, stdin=text.encode(encoding))
+            self.assertEqual(got[0], 6, got)
+        self.assertIn("save it as UTF-8", got[2])
 
     def test_published_vectors(self):
         manifest = VECTORS / "manifest.json"

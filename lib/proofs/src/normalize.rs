@@ -2,10 +2,9 @@
 //!
 //! This is safe because the result is still parsed strictly, and every hash and signature is checked against it.
 
-use crate::error::ProofError;
+use encoding_rs::UTF_8;
 
-/// Windows-1252 from 0x80 to 0x9f. Its other bytes are those of Latin-1.
-const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+use crate::error::ProofError;
 
 /// The number of bytes to read of a file whose canonical form has at most `bytes_max`. UTF-16, line endings and
 /// indentation make it longer. [`normalize`] rejects a file that reaches this limit.
@@ -17,14 +16,19 @@ pub const fn read_limit(bytes_max: usize) -> u64 {
 /// mark, no blanks around a line, no empty lines around the text, and a line feed after each line.
 ///
 /// # Errors
-/// The file is too long, or is broken UTF-16.
+/// The file is too long, or is neither UTF-8 nor UTF-16 with a byte order mark.
 pub fn normalize(bytes: &[u8], bytes_max: usize) -> Result<String, ProofError> {
     if bytes.len() as u64 >= read_limit(bytes_max) {
         return Err(ProofError::malformed("the file", format!("it is longer than {bytes_max} bytes")));
     }
-    let text = decode(bytes).ok_or_else(|| ProofError::malformed("the file", "it is not valid UTF-16"))?;
+    let (text, encoding, has_errors) = UTF_8.decode(bytes);
+    if has_errors {
+        let why = format!("it is not valid {}; use the original file, or save it as UTF-8", encoding.name());
+        return Err(ProofError::malformed("the file", why));
+    }
     // A file that was converted to CRLF twice ends its lines with CR CR LF.
-    let lines = text.split('\n').flat_map(|line| line.trim_end_matches('\r').split('\r'));
+    let lines =
+        text.trim_start_matches('\u{feff}').split('\n').flat_map(|line| line.trim_end_matches('\r').split('\r'));
     let mut canonical = String::with_capacity(text.len() + 2);
     for line in lines.map(|line| line.trim_matches([' ', '\t', '\u{a0}'])).skip_while(|line| line.is_empty()) {
         canonical.extend([line, "\n"]);
@@ -43,25 +47,6 @@ fn is_origin(line: &str) -> bool {
     line.strip_prefix("raftbank/").is_some_and(|cluster| !cluster.contains('/'))
 }
 
-/// All of these files begin with an ASCII character, so a zero byte reveals UTF-16 without a byte order mark.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [_, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, _, ..] => utf16(bytes, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(windows_1252).collect()),
-    };
-    Some(text.trim_start_matches('\u{feff}').to_owned())
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, []) = bytes.as_chunks::<2>() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
-}
-
-fn windows_1252(byte: u8) -> char {
-    byte.checked_sub(0x80).and_then(|at| WINDOWS_1252.chars().nth(at.into())).unwrap_or(char::from(byte))
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
@@ -70,17 +55,17 @@ mod tests {
     const TEXT: &str = "request {\"memo\":\" 5 € für  Tee \"}\n\n— n1 AAAA\n";
 
     #[test]
-    fn every_encoding_gives_the_same_text() {
+    fn encoding_is_that_of_the_byte_order_mark_or_else_utf_8() {
         let marked = format!("\u{feff}{TEXT}");
-        let mut files = vec![marked.clone().into_bytes()];
-        files.push(b"request {\"memo\":\" 5 \x80 f\xfcr  Tee \"}\n\n\x97 n1 AAAA\n".to_vec());
-        for text in [TEXT, &marked] {
-            files.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
-            files.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
-        }
+        let files: [Vec<u8>; 3] = [
+            marked.clone().into_bytes(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        ];
         for file in files {
             assert_eq!(normalize(&file, 100).unwrap(), TEXT, "{file:?}");
         }
+        normalize(b"5 \x80 f\xfcr Tee", 100).unwrap_err();
         normalize(b"\xff\xfea", 100).unwrap_err();
         normalize(b"\xff\xfe\x00\xd8", 100).unwrap_err();
     }
