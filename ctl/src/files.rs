@@ -46,7 +46,7 @@ pub fn open(path: &Path) -> Result<Box<dyn Read>, Failure> {
                 "the shell reads its commands from standard input; use a file instead",
             ));
         }
-        return Ok(Box::new(io::stdin()));
+        return Ok(Box::new(raftbank_os::stream::Blocking(io::stdin())));
     }
     let file = File::open(path).map_err(|error| unreadable(path, &error))?;
     Ok(Box::new(file))

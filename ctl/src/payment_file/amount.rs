@@ -1,23 +1,16 @@
 //! Amounts as spreadsheets write them: `1,234.50`, `1.234,50`, `1 234,50 €`.
 
 use raftbank_client::money;
-use raftbank_ledger::{Asset, Money};
+use raftbank_ledger::Asset;
 
-use super::options::DecimalMark;
+use super::options::{DecimalMark, name};
 use super::{currency, quoted};
 use crate::failure::Failure;
 
 /// Group separators that are never a decimal mark: spaces and apostrophes.
 const SPACERS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '\u{2019}'];
 
-impl DecimalMark {
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Point => "point",
-            Self::Comma => "comma",
-        }
-    }
-}
+pub const MARKS: [DecimalMark; 2] = [DecimalMark::Point, DecimalMark::Comma];
 
 /// Splits a cell into the number and the code or symbol before or after it.
 pub fn split_unit(text: &str) -> (&str, &str) {
@@ -69,14 +62,7 @@ pub fn is_digits(text: &str) -> bool {
 
 /// The cell is an amount with one decimal mark or the other.
 pub fn is_number(text: &str) -> bool {
-    [DecimalMark::Point, DecimalMark::Comma].into_iter().any(|mark| plain(split_unit(text).0, mark).is_some())
-}
-
-/// The cells can be read as the same number, whatever their units.
-pub fn same_value(one: &str, other: &str) -> bool {
-    let value = |text, mark| plain(split_unit(text).0, mark)?.parse::<f64>().ok();
-    let is_same = |mark| value(one, mark).is_some_and(|number| value(other, mark) == Some(number));
-    is_same(DecimalMark::Point) || is_same(DecimalMark::Comma)
+    MARKS.into_iter().any(|mark| plain(split_unit(text).0, mark).is_some())
 }
 
 /// Returns the decimal mark that this cell implies, if it can be read with only one.
@@ -119,7 +105,7 @@ pub fn malformed(text: &str, mark: Option<DecimalMark>) -> Failure {
             return Failure::usage("bad_amount", message).hint("format the column as a number, and save it again");
         }
         (Some(mark), _) if is_number(text) => {
-            format!("{} is not an amount with a decimal {}", quoted(text), mark.name())
+            format!("{} is not an amount with a decimal {}", quoted(text), name(mark))
         }
         (_, Err(error)) => return error.into(),
         (_, Ok(())) => format!("{} is not an amount", quoted(text)),
@@ -127,60 +113,37 @@ pub fn malformed(text: &str, mark: Option<DecimalMark>) -> Failure {
     Failure::usage("bad_amount", message)
 }
 
-/// A number such as `1,250` or `1.250`, whose mark may be a decimal mark or a group separator.
-#[derive(Clone, Debug)]
-pub struct Ambiguous {
-    pub text: String,
-    /// It is in the ledger's own notation: a point, in a comma-separated file.
-    is_plain: bool,
-    /// Its mark is the usual group separator of the dialect: a comma beside commas, a point beside semicolons.
-    pub is_usual_grouping: bool,
+/// Whether the cell is a number such as `1,250` or `1.250`, whose mark may be a decimal mark or a group separator.
+pub fn is_ambiguous(text: &str) -> bool {
+    let (number, _) = split_unit(text);
+    number.contains(['.', ',']) && MARKS.iter().all(|mark| plain(number, *mark).is_some())
 }
 
-impl Ambiguous {
-    pub fn of(cell: &str, delimiter: char) -> Option<Self> {
-        let (number, _) = split_unit(cell);
-        let is_ambiguous = number.contains(['.', ','])
-            && plain(number, DecimalMark::Point).is_some()
-            && plain(number, DecimalMark::Comma).is_some();
-        is_ambiguous.then(|| Self {
-            text: number.to_owned(),
-            is_plain: delimiter == ',' && number.contains('.'),
-            is_usual_grouping: delimiter == if number.contains('.') { ';' } else { ',' },
-        })
+/// Reads an ambiguous number that no other amount settles. `has_groups`: the file has a number such as `1,250` beside
+/// commas or `1.250` beside semicolons, which is no amount of yen unless its mark separates thousands.
+pub fn settle(number: &str, delimiter: char, has_groups: bool, asset: Asset) -> Result<String, Failure> {
+    let [point, comma] = MARKS.map(|mark| plain(number, mark).unwrap_or_default());
+    // The ledger's own notation.
+    if delimiter == ',' && number.contains('.') && asset.decimals() >= 3 {
+        return Ok(point);
     }
-
-    /// Whether it is in the ledger's notation for this asset, which settles its reading.
-    pub fn is_plain_in(&self, asset: Asset) -> bool {
-        self.is_plain && asset.decimals() >= 3
+    if has_groups && asset.decimals() == 0 && is_usual_grouping(number, delimiter) {
+        return Ok(number.replace(['.', ','], ""));
     }
-
-    /// The decimal mark and the amount, if an asset without decimals leaves one reading.
-    pub fn only_reading(&self, asset: Asset) -> Option<(DecimalMark, Money)> {
-        // A program that writes 1.234 for yen has failed to round; it does not mean a thousand times as much.
-        if self.is_plain {
-            return None;
+    for (fraction, whole, mark) in [(&point, &comma, "comma"), (&comma, &point, "point")] {
+        if money::read(fraction, asset).is_err() && money::read(whole, asset).is_ok() {
+            let message =
+                format!("the amount {number} has too many decimals, and no other row shows that it is {whole}");
+            let hint = format!("round it; for {whole}: --decimal-mark {mark}");
+            return Err(Failure::usage("bad_amount", message).hint(hint));
         }
-        let read = |mark| Some((mark, money::read(&plain(&self.text, mark)?, asset).ok()?));
-        read(DecimalMark::Point).xor(read(DecimalMark::Comma))
     }
+    let message = format!("the amount {number} can be {point} or {comma}, and no other row shows the decimal mark");
+    let hint = format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma");
+    Err(Failure::usage("bad_amount", message).hint(hint))
+}
 
-    pub fn refusal(&self, asset: Asset) -> Failure {
-        let number = &self.text;
-        let [point, comma] =
-            [DecimalMark::Point, DecimalMark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
-        for (fraction, whole, mark) in [(&point, &comma, "comma"), (&comma, &point, "point")] {
-            if money::read(fraction, asset).is_err() && money::read(whole, asset).is_ok() {
-                let message =
-                    format!("the amount {number} has too many decimals, and no other row shows that it is {whole}");
-                let hint = format!("round it; for {whole}: --decimal-mark {mark}");
-                return Failure::usage("bad_amount", message).hint(hint);
-            }
-        }
-        let message = format!(
-            "the amount {number} can be {point} or {comma}, and no other row shows which decimal mark the file uses"
-        );
-        Failure::usage("bad_amount", message)
-            .hint(format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma"))
-    }
+/// Whether the mark in an ambiguous number is the usual group separator of files with this delimiter.
+pub fn is_usual_grouping(number: &str, delimiter: char) -> bool {
+    delimiter == if number.contains('.') { ';' } else { ',' }
 }

@@ -6,7 +6,7 @@ use raftbank_ledger::Day;
 use raftbank_os::zone::utc_offset_s;
 
 use super::amount::is_digits;
-use super::options::DateOrder;
+use super::options::{DateOrder, name};
 use super::quoted;
 use crate::failure::Failure;
 
@@ -14,26 +14,7 @@ pub const ORDERS: [DateOrder; 3] = [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Y
 
 const UTC_SUFFIXES: [&str; 7] = ["Z", "+00:00", "+0000", "+00", "+0000 UTC", "UTC", "GMT"];
 
-const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-];
-
-impl DateOrder {
-    fn name(self) -> String {
-        format!("{self:?}").to_lowercase()
-    }
-}
+const MONTHS: &str = "january february march april may june july august september october november december";
 
 /// Parses a date in a file that may have any of these orders.
 pub fn read(text: &str, orders: &[DateOrder]) -> Result<Day, Failure> {
@@ -56,7 +37,7 @@ fn choose(text: &str, orders: &[DateOrder], is_possible: fn(Day) -> bool) -> Res
         [(_, day)] => when::day(&day.to_string()).map_err(|why| Failure::usage("bad_date", why)),
         _ => {
             let readings: Vec<String> = days.iter().map(|(_, day)| day.to_string()).collect();
-            let flags = days.iter().map(|(order, day)| format!("for {day}: --date-order {}", order.name()));
+            let flags = days.iter().map(|(order, day)| format!("for {day}: --date-order {}", name(order)));
             let message = format!(
                 "the date {} can be {}, and no other row shows the order of day and month",
                 quoted(text),
@@ -142,7 +123,7 @@ fn day(text: &str, order: DateOrder) -> Option<Day> {
 
 fn month_named(text: &str) -> Option<u32> {
     let text = text.to_ascii_lowercase();
-    (1..).zip(MONTHS).find(|(_, name)| text.len() >= 3 && name.starts_with(&text)).map(|(number, _)| number)
+    (1..).zip(MONTHS.split(' ')).find(|(_, name)| text.len() >= 3 && name.starts_with(&text)).map(|(number, _)| number)
 }
 
 /// Drops a time of day. Returns `None` for an offset from UTC, because the local day may differ from the ledger's.
@@ -158,7 +139,7 @@ fn malformed(text: &str, orders: &[DateOrder]) -> Failure {
         _ if without_time(text).is_none() => "has a time zone or a malformed time".to_owned(),
         _ if text.len() == 5 && is_digits(text) => "is a spreadsheet's serial number, not a date".to_owned(),
         [order] if ORDERS.iter().any(|other| day(text, *other).is_some()) => {
-            format!("is not a valid date in the order {}", order.name())
+            format!("is not a valid date in the order {}", name(order))
         }
         _ => "is not a valid date in 1970 or later".to_owned(),
     };

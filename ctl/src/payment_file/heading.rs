@@ -1,16 +1,54 @@
-//! What the headings of a file say about their columns.
+//! What the headings of a file say about their columns. The cells below a heading are never consulted.
 
 use clap::ValueEnum;
 
+use super::currency;
 use super::options::Column;
 
 /// Headings of the accounts in providers' payout files.
-pub const PAYERS: &str = "from|payer|payor|sender|debtor|debit account|source account";
-pub const PAYEES: &str =
+const PAYERS: &str = "from|payer|payor|sender|debtor|debit account|source account";
+const PAYEES: &str =
     "to|payee|recipient|receiver|beneficiary|creditor|seller|merchant|vendor|destination|credit account";
 
-/// Maps headings to columns. Those of a payout file stand in for a missing `from` or `to`, but only with `--from`, so
-/// that a file that was written for an earlier release keeps its ignored columns.
+/// What could change a payment, the headings that suggest it, and the words that suggest it in any heading. A word
+/// with `*` may end a compound, as in `Buchungsdatum`.
+const SUBJECTS: [(&str, &str, &str); 5] = [
+    (
+        "a currency",
+        "unit|coin|token",
+        "*currency|currencies|ccy|cur|curr|asset|*währung|*waehrung|whg|valuta|waluta|devise|monnaie|moneda|\
+         divisa|moeda",
+    ),
+    (
+        "a date",
+        "day|when|time|month|period|tag|jour",
+        "date|dates|dated|due|timestamp|valuedate|duedate|paydate|payday|effective|scheduled|execution|created at|\
+         pay on|pay day|value day|*datum|*termin|buchungstag|wertstellung|fällig|fälligkeit|échéance|fecha",
+    ),
+    (
+        "a direction",
+        "type|kind|typ|art|side|verb|operation|action|in|out|d c|c d|d h|d k|s h|dc",
+        "direction|sign|debit|credit|débit|crédit|dr|cr|cdt|dbt|in out|inflow|outflow|incoming|outgoing|refund|\
+         reversal|transaction type|entry type|payment type|soll|haben|richtung|vorzeichen|af bij|sens",
+    ),
+    (
+        "a party",
+        "von|an",
+        "from|to|payer|payor|sender|debtor|payee|recipient|receiver|beneficiary|creditor|seller|merchant|vendor|\
+         supplier|destination|source|src|dest|origin|originator|party|counterparty|counterpart|account|acct|wallet|\
+         iban|paid by|sent by|funded by|*konto|*empfänger|auftraggeber|begünstigter|bénéficiaire|compte|cuenta",
+    ),
+    (
+        "a state",
+        "pay|ok|valid|result|stage|sent",
+        "*status|state|outcome|cancel|cancelled|canceled|cancellation|void|voided|paid|unpaid|approved|approval|\
+         rejected|declined|failed|hold|blocked|pending|draft|done|completed|processed|settled|executed|confirmed|\
+         active|inactive|enabled|disabled|skip|ignore|include|exclude|excluded|deleted|reversed|refunded|do not|\
+         storno|storniert|bezahlt|freigabe|statut|état|estado|stato",
+    ),
+];
+
+/// Maps headings to columns. Those of a payout file stand in for a missing `from` or `to`, but only with `--from`.
 pub fn columns(headings: &[&str], is_payout: bool) -> Vec<Column> {
     let mut columns: Vec<_> =
         headings.iter().map(|text| Column::from_str(text, true).unwrap_or(Column::Skip)).collect();
@@ -36,8 +74,29 @@ pub fn columns(headings: &[&str], is_payout: bool) -> Vec<Column> {
     columns
 }
 
+/// What an unknown column may hold that matters to a payment, such as "a state".
+pub fn suggestion(heading: &str) -> Option<&'static str> {
+    if currency::mentioned(heading).is_some() {
+        return Some("a currency");
+    }
+    if is_among(heading, "+/-|-/+|±") {
+        return Some("a direction");
+    }
+    let words = words(heading);
+    let padded = format!(" {words} ");
+    let has = |word: &str| padded.contains(&format!(" {word} ").replace(" *", ""));
+    let found = SUBJECTS.iter().find(|(_, whole, parts)| is_among(&words, whole) || parts.split('|').any(has));
+    found.map(|(subject, ..)| *subject)
+}
+
+/// Whether the start of a title, such as `Paid by:` or `Payouts from`, introduces the payer.
+pub fn introduces_payer(label: &str) -> bool {
+    let words = words(label);
+    is_among(&words, PAYERS) || is_among(&words, "account|from account|paid by") || words.ends_with(" from")
+}
+
 /// The words of `paidBy`, `PAID_BY` or `Paid by:`, as `paid by`.
-pub fn words(heading: &str) -> String {
+fn words(heading: &str) -> String {
     let mut text = String::new();
     let mut last = ' ';
     for c in heading.chars() {
@@ -48,12 +107,6 @@ pub fn words(heading: &str) -> String {
         last = c;
     }
     text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Whether [`words`] include one of the phrases, which `|` separates.
-pub fn mentions(words: &str, phrases: &str) -> bool {
-    let words = format!(" {words} ");
-    phrases.split('|').any(|phrase| words.contains(&format!(" {phrase} ")))
 }
 
 /// Whether the text is one of the phrases, which `|` separates.

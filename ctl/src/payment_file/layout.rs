@@ -1,27 +1,24 @@
 //! Finds the start of the table, its delimiter and its columns.
 //!
-//! Account names contain no delimiter, so a header or a payment is recognisable under one delimiter only. The first line
-//! that is either settles it.
+//! Account names contain no delimiter, so a header or a payment is recognisable under one delimiter only. The first
+//! line that is either settles it.
 
 use clap::ValueEnum;
 use raftbank_client::account;
 use raftbank_ledger::Account;
 
-use super::heading::columns;
-use super::options::{self, Column, FileArgs};
+use super::options::{self, Column, FileArgs, name};
 use super::records::{Cell, CsvRecord, Records, Syntax};
-use super::text::Text;
-use super::{Schema, amount, at_line, quoted};
+use super::text::{Reader, Text};
+use super::{Schema, amount, at_line, bad_row, currency, heading, quoted};
 use crate::failure::Failure;
 
 pub const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 const REQUIRED: [Column; 3] = [Column::From, Column::To, Column::Amount];
 /// The most lines of text above the table.
 const TITLES_MAX: usize = 50;
-/// The most names in one warning.
+/// The most columns that a message names.
 const NAMES_SHOWN: usize = 20;
-
-pub const PAYER_HINT: &str = "name the account that pays every row: --from ACCOUNT";
 
 #[derive(Debug, Default)]
 pub struct Layout {
@@ -30,25 +27,24 @@ pub struct Layout {
     /// A header or `--columns` says what the columns are.
     pub is_named: bool,
     pub has_header: bool,
-    /// The header lacks `to`, so another heading stands in.
-    pub has_guessed_payee: bool,
     /// The skipped lines of text above the table.
     pub titles: Vec<(u64, String)>,
+    /// The last currency that a title names, with its line.
+    pub title_currency: Option<(u64, String)>,
     /// The account of `--from`.
     pub payer: Option<Account>,
-    /// The positions and headings of the header's unrecognised columns.
-    pub ignored: Vec<(usize, String)>,
+    /// The quoted headings of the unknown columns.
+    pub ignored: Vec<String>,
+    /// The refusal of the first of them whose heading suggests that it matters.
+    pub doubt: Option<Failure>,
+    /// The positions of the columns without a heading, which must be empty because nothing says what they mean.
+    untitled: Vec<usize>,
     /// Lines before the first row, the header included.
     pub preamble_lines: u64,
 }
 
 impl Layout {
-    pub fn find(
-        text: &mut Text,
-        schema: &Schema,
-        args: &FileArgs,
-        warnings: &mut Vec<String>,
-    ) -> Result<Self, Failure> {
+    pub fn find(text: &mut Text, schema: &Schema, args: &FileArgs) -> Result<Self, Failure> {
         let is_named = !args.columns.is_empty();
         let columns = if is_named { args.columns.clone() } else { schema.columns.to_vec() };
         let payer = args.payer.as_deref().map(account).transpose();
@@ -61,14 +57,16 @@ impl Layout {
         if layout.has_header {
             let mut records = Records::new(text.lines_after(line - 1)?, layout.syntax);
             if let Some(header) = records.next().transpose()? {
-                layout.name_columns(&header, schema, warnings).map_err(|failure| at_line(line, failure))?;
+                layout.name_columns(&header, &args.ignore_column).map_err(|failure| at_line(line, failure))?;
             }
             layout.preamble_lines = records.lines.number;
             if let Some((above, _)) = layout.titles.iter().rfind(|(_, title)| layout.looks_like_payment(title)) {
                 let message = format!("this line looks like a payment, but is above the header on line {line}");
                 let hint = format!("move it below the header; to ignore it: --skip-lines {above}");
-                return Err(at_line(*above, Failure::usage("bad_row", message).hint(hint)));
+                return Err(at_line(*above, bad_row(message, hint)));
             }
+        } else if !args.ignore_column.is_empty() {
+            return Err(bad_row("--ignore-column needs a file with a header", "use --columns, with skip in its place"));
         } else {
             // Without a header, a line that may be a mistyped payment is a row, and is refused as one.
             let titles = &layout.titles;
@@ -76,32 +74,25 @@ impl Layout {
             layout.preamble_lines = titles.get(first_row).map_or(line, |(line, _)| *line) - 1;
             layout.titles.truncate(first_row);
         }
-        for (line, title) in &layout.titles {
-            warnings.push(format!("line {line} is skipped as a title: {}", quoted(title.trim())));
-        }
+        let named = |(line, title): &(u64, String)| Some((*line, currency::mentioned(title)?.to_owned()));
+        layout.title_currency = layout.titles.iter().rev().find_map(named);
         Ok(layout)
     }
 
+    /// The records below the header.
+    pub fn records<'a>(&self, text: &'a mut Text) -> Result<Records<Reader<'a>>, Failure> {
+        Ok(Records::new(text.lines_after(self.preamble_lines)?, self.syntax))
+    }
+
     /// The columns that every file has.
-    pub fn required(&self) -> &'static [Column] {
+    fn required(&self) -> &'static [Column] {
         &REQUIRED[usize::from(self.payer.is_some())..]
     }
 
-    pub fn is_header<'a>(&self, cells: impl Iterator<Item = &'a str>) -> bool {
-        let columns = columns(&cells.collect::<Vec<_>>(), self.payer.is_some());
+    pub fn is_header(&self, cells: &[&str]) -> bool {
+        let columns = heading::columns(cells, self.payer.is_some());
         self.required().iter().all(|required| columns.contains(required))
             || (self.is_named && columns.get(self.amount_at()) == Some(&Column::Amount))
-    }
-
-    /// The record would be a header or a payment with `--from`.
-    pub fn lacks_payer(&self, record: &CsvRecord) -> bool {
-        let cells: Vec<&str> = record.cells.iter().map(Cell::value).collect();
-        let columns = columns(&cells, true);
-        let is_header = REQUIRED.map(|column| columns.contains(&column)) == [false, true, true];
-        let is_payment = matches!(cells[..], [to, amount, ref rest @ ..]
-            if Account::parse(to).is_ok() && amount::is_number(amount)
-                && !rest.first().is_some_and(|next| next.contains(|c: char| c.is_ascii_digit())));
-        self.payer.is_none() && (is_header || is_payment)
     }
 
     /// The position of a column.
@@ -113,18 +104,12 @@ impl Layout {
         self.position(Column::Amount).expect("the column is required")
     }
 
-    /// An ignored column's heading, or else its number.
-    pub fn column_name(&self, at: usize) -> String {
-        let heading = self.ignored.iter().find(|(other, heading)| *other == at && !heading.is_empty());
-        heading.map_or_else(|| (at + 1).to_string(), |(_, heading)| quoted(heading))
-    }
-
     /// The `--columns` flag that gives `role` to the column at `at` alone, and leaves the rest as it is.
     pub fn flag_with(&self, at: usize, role: Column) -> String {
         let mut columns: Vec<_> =
             self.columns.iter().map(|old| if *old == role { Column::Skip } else { *old }).collect();
         columns[at] = role;
-        format!("--columns {}", columns.into_iter().map(Column::name).collect::<Vec<_>>().join(","))
+        format!("--columns {}", columns.into_iter().map(name).collect::<Vec<_>>().join(","))
     }
 
     pub fn cell<'a>(&self, record: &'a CsvRecord, column: Column) -> Option<&'a Cell> {
@@ -136,12 +121,6 @@ impl Layout {
         self.cell(record, column).map_or("", Cell::value)
     }
 
-    /// The codes or symbols in the asset column and beside the number.
-    pub fn stated_currencies<'a>(&self, record: &'a CsvRecord) -> impl Iterator<Item = &'a str> {
-        let stated = [self.value(record, Column::Asset), amount::split_unit(self.value(record, Column::Amount)).1];
-        stated.into_iter().filter(|text| !text.is_empty())
-    }
-
     /// The line has account names and an amount in their columns.
     pub fn looks_like_payment(&self, line: &str) -> bool {
         self.is_payment(&self.syntax.guess_cells(line))
@@ -149,12 +128,17 @@ impl Layout {
 
     /// Refuses a record that lacks a required cell, or has values beyond the last column.
     pub fn check_width(&self, record: &CsvRecord) -> Result<(), Failure> {
+        if let Some(at) = self.untitled.iter().find(|at| !record.value(**at).is_empty()) {
+            let message = format!("column {} has no heading, but holds {}", at + 1, quoted(record.value(*at)));
+            let hint = format!("give it a heading; to ignore it: {}", self.flag_with(*at, Column::Skip));
+            return Err(bad_row(message, hint));
+        }
         let width = record.cells.len();
         let too_wide = record.cells.iter().skip(self.columns.len()).any(|cell| !cell.value().is_empty());
         if !too_wide && self.required().iter().all(|column| self.cell(record, *column).is_some()) {
             return Ok(());
         }
-        let names: Vec<String> = self.columns.iter().take(NAMES_SHOWN).map(|column| column.name()).collect();
+        let names: Vec<String> = self.columns.iter().take(NAMES_SHOWN).map(name).collect();
         let shape = if self.is_named {
             names.join(",")
         } else {
@@ -169,7 +153,7 @@ impl Layout {
             (false, _) => "every row needs from, to and amount".to_owned(),
         };
         let fields = if width == 1 { "field" } else { "fields" };
-        Err(Failure::usage("bad_row", format!("{width} {fields}; a row is {shape}")).hint(hint))
+        Err(bad_row(format!("{width} {fields}; a row is {shape}"), hint))
     }
 
     fn is_payment(&self, cells: &[String]) -> bool {
@@ -198,12 +182,10 @@ impl Layout {
         for column in Column::value_variants().iter().filter(|column| **column != Column::Skip) {
             match self.columns.iter().filter(|other| *other == column).count() {
                 0 if *column == Column::From && self.payer.is_none() => {
-                    return Err(format!("the column from is missing; {PAYER_HINT}"));
+                    return Err("the column from is missing; name the account that pays: --from ACCOUNT".to_owned());
                 }
-                0 if self.required().contains(column) => {
-                    return Err(format!("the column {} is missing", column.name()));
-                }
-                2.. => return Err(format!("the column {} appears twice", column.name())),
+                0 if self.required().contains(column) => return Err(format!("the column {} is missing", name(column))),
+                2.. => return Err(format!("the column {} appears twice", name(column))),
                 _ => {}
             }
         }
@@ -230,7 +212,7 @@ impl Layout {
             for candidate in delimiter.map_or(DELIMITERS.to_vec(), |delimiter| vec![delimiter]) {
                 self.syntax.delimiter = candidate;
                 let cells = self.syntax.guess_cells(&line);
-                let is_header = self.is_header(cells.iter().map(String::as_str));
+                let is_header = self.is_header(&cells.iter().map(String::as_str).collect::<Vec<_>>());
                 self.guess_payer_column(&cells);
                 if is_header || self.is_payment(&cells) {
                     self.titles = titles;
@@ -261,40 +243,52 @@ impl Layout {
         is_comment(line) || (is_single && !has_amount && (!self.is_payment(&words) || (has_year && is_prose)))
     }
 
-    fn name_columns(&mut self, header: &CsvRecord, schema: &Schema, warnings: &mut Vec<String>) -> Result<(), Failure> {
-        let titles: Vec<&str> = header.cells.iter().map(Cell::value).collect();
-        let literal = columns(&titles, false);
+    fn name_columns(&mut self, header: &CsvRecord, to_ignore: &[String]) -> Result<(), Failure> {
+        let all: Vec<&str> = header.cells.iter().map(Cell::value).collect();
+        let is_same = |one: &str, other: &str| one.trim().to_lowercase() == other.trim().to_lowercase();
+        if let Some(absent) = to_ignore.iter().find(|name| !all.iter().any(|text| is_same(name, text))) {
+            return Err(bad_row(format!("the header has no column {}", quoted(absent)), "correct --ignore-column"));
+        }
+        let is_waived = |text: &str| to_ignore.iter().any(|name| is_same(name, text));
+        let headings: Vec<&str> = all.iter().map(|text| if is_waived(text) { "" } else { *text }).collect();
         if self.is_named {
-            let differ =
-                |(titled, given): &(&Column, &Column)| titled != given && ![**titled, **given].contains(&Column::Skip);
-            let Some((titled, given)) = literal.iter().zip(&self.columns).find(differ) else { return Ok(()) };
-            let message = format!("the header has {} where --columns has {}", titled.name(), given.name());
-            return Err(Failure::usage("bad_row", message).hint(format!("to ignore it: --skip-lines {}", header.line)));
+            for ((titled, given), text) in heading::columns(&headings, false).iter().zip(&mut self.columns).zip(&all) {
+                if is_waived(text) {
+                    *given = Column::Skip;
+                } else if titled != given && ![*titled, *given].contains(&Column::Skip) {
+                    let message = format!("the header has {} where --columns has {}", name(titled), name(given));
+                    return Err(bad_row(message, format!("to ignore it: --skip-lines {}", header.line)));
+                }
+            }
+        } else {
+            self.columns = heading::columns(&headings, self.payer.is_some());
+            self.is_named = true;
+            for (at, text) in all.iter().enumerate() {
+                if self.columns[at] == Column::Skip && !is_waived(text) {
+                    self.note_unknown(at, text, header.line);
+                }
+            }
         }
-        self.has_guessed_payee = !literal.contains(&Column::To);
-        self.columns = columns(&titles, self.payer.is_some());
-        self.is_named = true;
-        let columns = &self.columns;
-        if !schema.has_ids() && columns.contains(&Column::Id) {
-            warnings.push("the column \"id\" is ignored: the whole file is one request, whose id is --id".to_owned());
+        let hint = "say which columns count: --columns NAMES, or --ignore-column NAME for one of two";
+        self.check().map_err(|why| bad_row(why, hint))
+    }
+
+    fn note_unknown(&mut self, at: usize, text: &str, line: u64) {
+        if text.is_empty() {
+            // Data frames write their row numbers first, without a heading.
+            self.untitled.extend((at > 0).then_some(at));
+            return;
         }
-        let ignored = titles.iter().enumerate().filter(|(at, _)| columns[*at] == Column::Skip);
-        self.ignored = ignored.map(|(at, title)| (at, (*title).to_owned())).collect();
-        let mut ignored: Vec<_> =
-            self.ignored.iter().filter(|(_, text)| !text.is_empty()).map(|(_, text)| quoted(text)).collect();
-        if ignored.len() > NAMES_SHOWN {
-            ignored[NAMES_SHOWN] = format!("and {} more", ignored.len() - NAMES_SHOWN);
-            ignored.truncate(NAMES_SHOWN + 1);
+        let column = quoted(text);
+        if let (None, Some(subject)) = (&self.doubt, heading::suggestion(text)) {
+            let message = format!("the column {column} may hold {subject}, which bankctl would disregard");
+            let hint = format!(
+                "to pay every row whatever it says: --ignore-column {column}; if it is the date, the currency or an \
+                 account to use: --columns NAMES"
+            );
+            self.doubt = Some(at_line(line, bad_row(message, hint)));
         }
-        if !ignored.is_empty() {
-            warnings.push(format!("ignored columns: {}", ignored.join(", ")));
-        }
-        self.check().map_err(|why| {
-            let named = || columns.iter().enumerate().filter(|(_, column)| **column != Column::Skip);
-            let rivals = named().filter(|(_, column)| named().filter(|(_, other)| other == column).count() > 1);
-            let choices = rivals.map(|(at, role)| format!("for {}: {}", quoted(titles[at]), self.flag_with(at, *role)));
-            Failure::usage("bad_row", why).hint(choices.take(NAMES_SHOWN).collect::<Vec<_>>().join("; "))
-        })
+        self.ignored.push(column);
     }
 }
 

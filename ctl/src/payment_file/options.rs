@@ -19,6 +19,9 @@ pub struct FileArgs {
     /// The columns in the order of the file, such as from,to,amount,currency,id.
     #[arg(long, value_name = "NAMES", value_enum, value_delimiter = ',', ignore_case = true)]
     pub columns: Vec<Column>,
+    /// A column that does not matter, by its heading, such as Status. Can be repeated.
+    #[arg(long, value_name = "NAME")]
+    pub ignore_column: Vec<String>,
     /// The character between cells, or `tab`. Default: auto-detected.
     #[arg(long, value_name = "CHAR", value_parser = delimiter)]
     pub delimiter: Option<char>,
@@ -28,7 +31,7 @@ pub struct FileArgs {
     /// The order of day, month and year, for ambiguous dates such as 01/02/2026.
     #[arg(long, value_name = "ORDER", value_enum)]
     pub date_order: Option<DateOrder>,
-    /// The character encoding, such as windows-1250. UTF-8, UTF-16 and Windows-1252 are detected.
+    /// The character encoding, such as windows-1252, of a file without a byte order mark. Default: UTF-8.
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
     /// Ignore this many lines at the top.
@@ -71,10 +74,9 @@ pub enum Column {
     Skip,
 }
 
-impl Column {
-    pub(super) fn name(self) -> String {
-        format!("{self:?}").to_lowercase()
-    }
+/// A column, mark or order as the flags spell it.
+pub(super) fn name(value: impl std::fmt::Debug) -> String {
+    format!("{value:?}").to_lowercase()
 }
 
 /// The decimal mark.
@@ -105,6 +107,10 @@ pub enum Allow {
     RepeatedIds,
     /// Pay a row with the id 417 although the same payment was made under 000417.
     RepaddedIds,
+    /// Ids may be ones that a spreadsheet would change, such as 000417, 1E5 or MAR-1.
+    NumericIds,
+    /// A value date may be more than 90 days ahead.
+    FarDates,
 }
 
 pub(super) fn delimiter(text: &str) -> Result<char, String> {

@@ -135,9 +135,15 @@ impl Dialect {
         self.date.chars().map(part).collect()
     }
 
+    /// The flag for an encoding that has no byte order mark.
+    fn encoding_flag(&self) -> &'static str {
+        if self.encoding == "windows-1252" { "--encoding=windows-1252" } else { "--encoding=utf-8" }
+    }
+
     /// The flags that resolve each ambiguity.
-    fn flags(&self) -> [&'static str; 4] {
-        ["--decimal-mark", self.marks.0, "--date-order", if self.date == "M/D/Y" { "mdy" } else { "dmy" }]
+    fn flags(&self) -> [&'static str; 5] {
+        let order = if self.date == "M/D/Y" { "mdy" } else { "dmy" };
+        ["--decimal-mark", self.marks.0, "--date-order", order, self.encoding_flag()]
     }
 }
 
@@ -169,7 +175,7 @@ proptest! {
     fn any_table_in_any_dialect_gives_the_same_transfers(table in table(), dialect in dialect()) {
         let file = dialect.write(&table);
         prop_assert_eq!(read(&file, &dialect.flags()), Ok(table.clone()));
-        match read(&file, &[]) {
+        match read(&file, &[dialect.encoding_flag()]) {
             Ok(transfers) => prop_assert_eq!(transfers, table),
             Err(failure) => {
                 let hint = failure.next.concat();
@@ -191,7 +197,7 @@ proptest! {
     }
 
     #[test]
-    fn split_amount_is_never_paid_without_a_warning(
+    fn split_amount_is_never_paid_under_any_header(
         table in table(),
         dialect in dialect(),
         next in select(vec!["id", "id,memo", "memo", "memo,id", "remarks", "id,memo,date", ",,"]),
@@ -201,9 +207,7 @@ proptest! {
         prop_assume!(amounts.iter().any(|amount| amount.contains(',')));
         let row = |amount: &String| format!("a,b,{amount}{}\n", if amount.contains(',') { unit } else { "" });
         let file = format!("from,to,amount,{next}\n{}", amounts.iter().map(row).collect::<String>());
-        if let Ok(priced) = priced(&SCHEMA, Asset::new("EUR", 2).expect("an asset"), file.as_bytes(), &[]) {
-            prop_assert!(priced.ambiguities.text().contains("split at its comma"), "{}", file);
-        }
+        prop_assert!(read(file.as_bytes(), &[]).is_err(), "{}", file);
     }
 
     #[test]

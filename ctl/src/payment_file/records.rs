@@ -1,12 +1,12 @@
 //! Splits lines into cells (RFC 4180, plus spaces around cells).
 //!
-//! The `csv` crate never fails on broken quoting: an unclosed quote swallows the rest of the file. It also does not tell
-//! whether a cell was quoted, which decides whether `1,250` can be one amount.
+//! The `csv` crate never fails on broken quoting: an unclosed quote swallows the rest of the file. It also does not
+//! tell whether a cell was quoted, which decides whether `1,250` can be one amount.
 
 use std::io::BufRead;
 
-use super::at_line;
 use super::text::{LINE_BYTES_MAX, Lines};
+use super::{at_line, bad_row};
 use crate::failure::Failure;
 
 /// How cells are separated.
@@ -107,7 +107,7 @@ impl<R: BufRead> Records<R> {
         }
     }
 
-    /// The quoted text that starts at `at`, and the offset after its closing quote. Appends lines to `source` as needed.
+    /// The quoted text that starts at `at`, and the offset after its closing quote. Appends more lines to `source`.
     fn quoted(&mut self, source: &mut String, mut at: usize) -> Result<(String, usize), Failure> {
         let opened = self.lines.number;
         let mut text = String::new();
@@ -151,5 +151,5 @@ impl<R: BufRead> Iterator for Records<R> {
 fn broken(line: u64, message: &str) -> Failure {
     let hint =
         "close the quote, and double a quote inside quotes; if quotes are ordinary text in this file: --no-quotes";
-    at_line(line, Failure::usage("bad_row", message).hint(hint))
+    at_line(line, bad_row(message, hint))
 }

@@ -25,7 +25,7 @@ async fn ready(plan: Plan) -> Cluster {
 }
 
 #[tokio::test]
-async fn a_point_that_may_separate_thousands_is_refused_on_a_terminal_and_a_warning_in_a_script() {
+async fn a_point_that_may_separate_thousands_is_refused_on_a_terminal() {
     let cluster = ready(Plan { assets: &["EUR"], level: 2, ..Plan::new(1) }).await;
     let ctl = cluster.ctl(0);
     ctl.json(&["transfer", "a0", "a1", "50", "--id", "paid"]).unwrap();
@@ -46,12 +46,6 @@ async fn a_point_that_may_separate_thousands_is_refused_on_a_terminal_and_a_warn
         let (code, shown) = on_terminal(&ctl, &words);
         assert_eq!(code, Some(2), "{line}: {shown}");
         assert!(shown.contains("write 3.00 or 3000"), "{line}: {shown}");
-        let output = ctl.run(&words).unwrap();
-        let result = String::from_utf8_lossy(&output.stdout);
-        let warning = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{line}: {output:?}");
-        assert!(!result.contains("there before"), "{line}: {output:?}");
-        assert!(warning.contains("warning: the amount 3.000 is ambiguous"), "{line}: {warning}");
     }
     assert_eq!(on_terminal(&ctl, &["transfer", "a0", "a1", "1.9900"]).0, Some(0));
     let json = br#"{"steps":[{"op":"transfer","from":"a2","to":"a3","amount":"3.000","memo":null}],"date":null}"#;
@@ -144,24 +138,13 @@ async fn shell_prints_a_late_result_above_the_line_being_typed() {
 async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
     let cluster = ready(Plan { assets: &["EUR"], ..Plan::new(1) }).await;
     let ctl = cluster.ctl(0);
-    // Or is it 12.50?
-    std::fs::write(ctl.file("doubtful.csv"), "from,to,amount,id\na0,a1,12,50\n").unwrap();
-    for (answer, exit_code, result) in [("\r", 4, "cancelled; nothing was executed"), ("y\r", 0, "1 committed")] {
-        let mut batch = terminal(&ctl, &["transfer", "--batch", "doubtful.csv"]);
-        batch.expect("[y/N] ").unwrap();
-        batch.press(answer).unwrap();
-        let (code, shown) = batch.finish().unwrap();
-        assert!(code == Some(exit_code), "{shown}");
-        assert!(shown.contains(result), "{shown}");
-        assert_eq!(shown.contains("1 transfer totalling"), exit_code == 0, "{shown}");
-    }
     ctl.json(&["transfer", "a0", "a1", "50", "--id", "paid"]).unwrap();
     ctl.json(&["hold", "a0", "a1", "50", "--id", "held", "--expires-in", "1h"]).unwrap();
     for slip in ["--dryrun", "-dry-run", "—dry-run"] {
         ctl.fails(2, &["refund", "paid", "--memo", slip]).unwrap();
     }
     let mut shell = terminal(&ctl, &["shell"]);
-    for (shown, typed) in [("bank> ", "refund paid --memo $3\n"), ("[y/N]", "n\n"), ("cancelled", "")] {
+    for (shown, typed) in [("bank> ", "refund paid --memo $3\n"), ("is a variable empty?", "")] {
         shell.expect(shown).unwrap();
         shell.press(typed).unwrap();
     }
@@ -169,16 +152,6 @@ async fn prompts_do_nothing_without_a_yes_and_results_are_coloured() {
         let output = ctl.run(&line.split(' ').chain(["--dry-run"]).collect::<Vec<_>>()).unwrap();
         assert!(output.status.success(), "{output:?}");
         assert!(!String::from_utf8_lossy(&output.stderr).contains("warning"), "{output:?}");
-    }
-    for words in [["refund", "paid", "--memo", "3"], ["post", "held", "--id", "3.50"]] {
-        let mut asking = terminal(&ctl, &words);
-        asking.expect("everything? [y/N] ").unwrap();
-        asking.press("\r").unwrap();
-        assert_eq!(asking.finish().unwrap().0, Some(4));
-        let output = ctl.run(&words).unwrap();
-        assert!(output.status.success());
-        assert!(!String::from_utf8_lossy(&output.stdout).contains("there before"));
-        assert!(String::from_utf8_lossy(&output.stderr).contains("Is a variable empty?"), "{output:?}");
     }
     let mut bench = terminal(&ctl, &["bench"]);
     bench.expect("[y/N] ").unwrap();

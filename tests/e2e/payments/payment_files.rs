@@ -1,10 +1,10 @@
 //! Payment files against a running node: which rows are paid, and in how much memory.
 
 use std::fmt::Write as _;
-use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use raftbank_ledger::Day;
 use raftbank_tests::binaries::program;
 use raftbank_tests::ctl::{Ctl, DevUp};
 use serde_json::{Value, json};
@@ -84,12 +84,12 @@ fn dry_run_shows_rows_and_totals_and_an_ambiguous_file_pays_nothing() -> Result<
     });
     let totals = json!({ "schema": 1, "dry_run": true, "transfers": 2, "totals": { "EUR": "1250.50", "USD": "2.00" } });
     ensure!(objects.len() == 3 && objects[0] == first && objects[2] == totals, "{printed}");
-    ensure!(printed.contains("warning: ignored columns: \"Dept\""), "{printed}");
+    ensure!(printed.contains("note: ignored columns: \"Dept\""), "{printed}");
     ensure!(ledger.run("linked - --dry-run", file, 0)?.contains("2 transfers of 1250.50 EUR and 2.00 USD"));
     ledger.run("transfer alice bob 1 --no-quotes", "", 2)?;
     for command in ["transfer --batch - --id-prefix e", "linked -"] {
         for (file, cause) in [
-            ("alice,bob,5\nalice,bob,1,250.00\n", "line 2: \"1,250.00\" looks like one amount"),
+            ("alice,bob,5\nalice,bob,1,250.00\n", "line 2: \"1,250.00\" has two readings"),
             ("from,to,amount,memo\nalice,bob,1,\"rent\nalice,bob,2\n", "line 2: a quote is never closed"),
             ("alice;bob;12,375\nalice;shop;20\n", "line 1: the amount 12,375 has too many decimals"),
             ("alice,,\nalice,bob,5\nalice,shop,5\n", "line 1: alice is an account"),
@@ -104,8 +104,8 @@ fn dry_run_shows_rows_and_totals_and_an_ambiguous_file_pays_nothing() -> Result<
         }
     }
     let payers = "source,destination,amount\nshop,bob,1.00\nshop,bob,2.00\n";
-    ensure!(ledger.run("linked - --from alice", payers, 2)?.contains("\"source\" has the account shop"));
-    ledger.run("linked - --from alice --dry-run", &payers.replacen("shop", "web", 1), 0)?;
+    ensure!(ledger.run("linked - --from alice", payers, 2)?.contains("\"source\" may hold a party"));
+    ledger.run("linked - --from alice --dry-run --ignore-column source", payers, 0)?;
     let two_dates = "from,to,amount,date\nalice,bob,1,2024-01-01\nalice,bob,1,2024-01-02\n";
     ensure!(ledger.run("linked -", two_dates, 2)?.contains("line 3: linked transfers share one value date"));
     ensure!(ledger.run("linked -", "alice,bob,1\n", 2)?.contains("at least 2 transfers"));
@@ -193,13 +193,20 @@ fn a_dry_run_warns_of_every_refusal_that_does_not_depend_on_balances() -> Result
 fn a_row_is_not_paid_again_when_its_id_has_lost_its_zeros() -> Result<()> {
     let ledger = Ledger::start()?;
     let run = |flags: &str, rows: &str, exit_code| {
-        ledger.run(&format!("transfer --batch - --from alice{flags}"), &format!("to,amount,id\n{rows}"), exit_code)
+        ledger.run(
+            &format!("transfer --batch - --from alice --allow numeric-ids{flags}"),
+            &format!("to,amount,id\n{rows}"),
+            exit_code,
+        )
     };
-    ensure!(run("", "bob,120.50,000417\nbob,1.50,9\n", 0)?.contains("leading zeros"));
+    run("", "bob,120.50,000417\nbob,1.50,9\n", 0)?;
     for (rows, twin) in [("bob,120.5,417\n", "000417"), ("bob,120.5,0417\n", "000417"), ("bob,1.50,009\n", "9")] {
         let printed = run("", &format!("shop,1.50,1\n{rows}"), 3)?;
         ensure!(printed.contains(&format!("line 3: this payment was already made under the id {twin},")), "{printed}");
     }
+    // The paid row is not among the first, and no option is given.
+    let others: String = (1..=151).map(|id| format!("alice,shop,1.50,{id}\n")).collect();
+    ensure!(ledger.run("transfer --batch -", &(others + "alice,bob,120.5,417\n"), 3)?.contains("000417"));
     ensure!(ledger.balance("alice")? == "99878.00");
     // Another payment may have the number, and so may this one on request. It is then a duplicate of itself.
     run("", "shop,120.50,0417\n", 0)?;
@@ -210,39 +217,51 @@ fn a_row_is_not_paid_again_when_its_id_has_lost_its_zeros() -> Result<()> {
 }
 
 #[test]
-fn ambiguous_amount_prompts_on_a_terminal_and_warns_elsewhere() -> Result<()> {
+fn doubtful_file_pays_nothing_until_an_option_settles_it_and_a_rerun_needs_none() -> Result<()> {
     let ledger = Ledger::start()?;
-    std::fs::write(ledger.ctl.file("rows.csv"), "from,to,amount,id\nalice,bob,12,50\nalice,shop,1,250\n")?;
-    let bankctl = format!("'{}' --socket n1.sock --timeout 60s", program("bankctl")?.display());
-    for (command, input, exit_code, balance) in [
-        ("BANKCTL transfer --batch rows.csv", "\n", 4, "100000.00"),
-        ("cat rows.csv | BANKCTL linked -", "n\n", 4, "100000.00"),
-        ("BANKCTL transfer --batch rows.csv --dry-run", "", 0, "100000.00"),
-        ("BANKCTL transfer --batch - <rows.csv", "y\n", 0, "99987.00"),
-        ("BANKCTL linked rows.csv </dev/null", "", 0, "99974.00"),
+    let far = Day::of(raftbank_os::time::now_ms() + 100 * 86_400_000);
+    let dated = format!("from,to,amount,id,date\nalice,bob,1.00,far,{far}\n");
+    for (file, cause, option) in [
+        ("from,to,amount,id\nalice,bob,1,250\n", "or the amount 1250.00", "--allow number-after-amount"),
+        ("from,to,amount,id,Status\nalice,bob,1,s,cancelled\n", "may hold a state", "--ignore-column Status"),
+        ("alice,bob,1.00,000417\n", "keep every id as it is", "--allow numeric-ids"),
+        (&dated, "90 days ahead", "--allow far-dates"),
     ] {
-        // `script` runs the command on a pseudo-terminal.
-        let mut script = Command::new("script");
-        script.args(["-qfec", &command.replace("BANKCTL", &bankctl), "/dev/null"]).current_dir(&ledger.up.dir);
-        let mut terminal = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("script")?;
-        let mut keys = terminal.stdin.take().context("standard input")?;
-        keys.write_all(input.as_bytes())?;
-        let output = terminal.wait_with_output()?;
-        let printed = String::from_utf8_lossy(&output.stdout);
-        ensure!(
-            output.status.code() == Some(exit_code) && printed.contains("may be 12.50 EUR"),
-            "{command}: {printed}"
-        );
-        ensure!(
-            printed.contains("[y/N]") != input.is_empty() && ledger.balance("alice")? == balance,
-            "{command}: {printed}"
-        );
+        let before = ledger.balance("alice")?;
+        for command in ["transfer --batch -", "transfer --batch - --dry-run"] {
+            let printed = ledger.run(command, file, 2)?;
+            ensure!(printed.contains(cause), "{printed}");
+        }
+        ensure!(ledger.balance("alice")? == before);
+        ensure!(ledger.run(&format!("transfer --batch - {option}"), file, 0)?.contains("1 committed"));
+        ensure!(ledger.run("transfer --batch -", file, 0)?.contains("1 duplicate"));
     }
-    let printed = ledger.run("transfer --batch -", "alice,bob,9,98\nalice,shop,19,99\n", 0)?;
-    ensure!(
-        printed.contains("warning: line 2: \"19,99\" is read as 19.00 EUR") && printed.contains("2 committed"),
-        "{printed}"
-    );
+    let linked = format!("linked - --id later --date {far}");
+    for (option, exit_code) in [("", 2), (" --allow far-dates", 0), ("", 0)] {
+        ledger.run(&format!("{linked}{option}"), "alice,bob,1\nalice,shop,1\n", exit_code)?;
+    }
+    ensure!(ledger.balance("alice")? == "99994.00");
+    Ok(())
+}
+
+#[test]
+fn linked_needs_an_id_if_the_file_has_an_id_column() -> Result<()> {
+    let ledger = Ledger::start()?;
+    let file = "from,to,amount,id\nalice,bob,1.00,a\nalice,shop,2.00,b\n";
+    ensure!(ledger.run("linked -", file, 2)?.contains("--id ID"));
+    for command in ["linked - --dry-run", "linked - --id both", "linked - --id both"] {
+        ledger.run(command, file, 0)?;
+    }
+    ensure!(ledger.balance("alice")? == "99997.00");
+    Ok(())
+}
+
+#[test]
+fn excel_output_protects_an_id_that_looks_like_a_date() -> Result<()> {
+    let ledger = Ledger::start()?;
+    ledger.run("transfer alice bob 1 --id MAR-1", "", 0)?;
+    ensure!(ledger.run("-o csv --excel statement bob", "", 0)?.contains(",'MAR-1,"));
+    ensure!(ledger.run("-o csv statement bob", "", 0)?.contains(",MAR-1,"));
     Ok(())
 }
 

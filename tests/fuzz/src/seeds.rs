@@ -32,7 +32,7 @@ fn main() -> io::Result<()> {
     add("proofs", proofs)?;
     let payment_files: [&[u8]; 4] = [
         b"\0a,b,12.50,1,\"rent, \"\"May\"\"\nJune\",2024-11-30\na,b,3,2\n",
-        b"\0sep=;\r\nWages\r\nFrom;To;Amount;Currency;Date;Dept\r\na;b;1.234,50;EUR;30.11.2024;caf\xe9\r\n",
+        b"\0sep=;\r\nWages\r\nFrom;To;Amount;Currency;Date;Dept\r\na;b;1.234,50;EUR;30.11.2024;caf\xc3\xa9\r\n",
         b"\0a\tb\t$1,234.50\t\t\tNov 30, 2024 1:05 PM\n",
         b"\0\xff\xfea\0,\0b\0,\x001\0",
     ];

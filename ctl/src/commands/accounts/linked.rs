@@ -49,8 +49,15 @@ pub struct LinkedArgs {
 
 pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure> {
     let file = PaymentFile::read(files::open(&args.file)?, &SCHEMA, &args.reading, None)?;
-    for warning in &file.warnings {
-        note(&format!("warning: {warning}"));
+    for line in file.notes() {
+        note(&line);
+    }
+    let id = args.id.id.as_deref();
+    if file.has_column(Column::Id) && id.is_none() && !args.reading.dry_run {
+        let message = "linked does not use the column id, so without --id a second run would pay the file again \
+                       (nothing was executed)";
+        let hint = "give the whole file one id: --id ID; to pay each row under its own id: bankctl transfer --batch";
+        return Err(Failure::usage("no_id", message).hint(hint));
     }
     if file.row_count() < LEGS_MIN {
         let count = file.row_count();
@@ -61,10 +68,16 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
             Failure::usage("too_few_rows", message).hint("for a single transfer: bankctl transfer FROM TO AMOUNT")
         );
     }
-    let mut priced = Priced::new(file, &context.node).await?;
+    let mut priced = Priced::new(file, &context.node, id).await?;
     let mut rows: Vec<(Row, Money)> = priced.rows()?.collect::<Result<_, _>>()?;
     let date = value_date(&rows, args.date.date)?;
-    priced.ambiguities.confirm(&args.file, args.reading.dry_run)?;
+    if let Some(failure) = payment_file::far_date(date, &args.reading) {
+        match id {
+            // A retry gets its recorded outcome.
+            Some(id) if context.node.find(id).await.is_ok() => {}
+            _ => return Err(failure),
+        }
+    }
     for (row, _) in &mut rows {
         row.date = date;
         if row.memo.is_empty() {

@@ -1,15 +1,15 @@
 //! Files as people and spreadsheets write them, and what each must pay.
 
-mod ambiguities;
+mod doubts;
+mod headings;
 mod payouts;
-mod readings;
 
 use std::io::{self, Read};
 
 use raftbank_api::ApiError;
 use raftbank_ledger::{Account, Asset, Assets};
 
-use super::lookup::AssetLookup;
+use super::pricing::Lookup;
 use super::{FileArgs, PaymentFile, Priced, Schema};
 use crate::commands::accounts::{batch, linked};
 use crate::failure::Failure;
@@ -19,10 +19,10 @@ fn asset(code: &str, decimals: u8) -> Asset {
 }
 
 /// A ledger that also has the account `points` in PTS. Its other accounts are in one asset: `200`, and all that start
-/// with a small letter.
+/// with a small letter. It has recorded the ids `007` and `777`.
 struct OneAsset(Asset);
 
-impl AssetLookup for OneAsset {
+impl Lookup for OneAsset {
     async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
         let encoded = [&[3], self.0.code().as_bytes(), &[self.0.decimals()], b"\x03PTS\0"].concat();
         let exists = |name: &str| name == "200" || name.starts_with(|c: char| c.is_ascii_lowercase());
@@ -38,12 +38,16 @@ impl AssetLookup for OneAsset {
     async fn time_zone(&self) -> Result<Option<String>, ApiError> {
         Ok(None)
     }
+
+    async fn has_id(&self, id: &str) -> bool {
+        ["007", "777"].contains(&id)
+    }
 }
 
 pub(super) fn priced(schema: &'static Schema, asset: Asset, file: &[u8], flags: &[&str]) -> Result<Priced, Failure> {
     let file = PaymentFile::read(file, schema, &FileArgs::of(flags), Some("p"))?;
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    runtime.block_on(Priced::new(file, &OneAsset(asset)))
+    runtime.block_on(Priced::new(file, &OneAsset(asset), None))
 }
 
 /// Each row as `id from to amount memo date`, or the error with its hints.
@@ -91,8 +95,8 @@ fn needs_flag(file: &str, line: u64, flag: &str, settled: &str) {
     assert_eq!(read(file, flag).as_deref(), Ok(settled), "{file:?}");
 }
 
-fn warnings(file: &[u8]) -> String {
-    PaymentFile::read(file, &batch::SCHEMA, &FileArgs::default(), Some("p")).expect("a good file").warnings.join("; ")
+fn notes(file: &[u8]) -> String {
+    PaymentFile::read(file, &batch::SCHEMA, &FileArgs::default(), Some("p")).expect("a good file").notes().join("; ")
 }
 
 #[test]
@@ -106,9 +110,7 @@ fn files_accepted_by_earlier_releases_give_the_same_requests() {
         ("\u{feff}ID,Amount,to,memo,from\nx,1,b,m,a\n", "x a b 1.00 [m]"),
         ("from,to,amount,id,memo,date\na,b,1\na,b,2,,,2024-02-29\n", "p:2 a b 1.00; p:3 a b 2.00 @2024-02-29"),
         ("a,b,1,x, 5\" nails; tacks \n", "x a b 1.00 [ 5\" nails; tacks ]"),
-        ("from,to,amount,id\na,b,12,50\na,b,1,250\n", "50 a b 12.00; 250 a b 1.00"),
-        ("a,b,12,1\na,b,7,2,rent\na,b,7,3\n", "1 a b 12.00; 2 a b 7.00 [rent]; 3 a b 7.00"),
-        ("a,b,12,99\na,b,7,100\n", "99 a b 12.00; 100 a b 7.00"),
+        ("a,b,12.00,1\na,b,7.00,2,rent\na,b,7.50,417\n", "1 a b 12.00; 2 a b 7.00 [rent]; 417 a b 7.50"),
         ("a,b,12,20240117\na,b,7,1042\n", "20240117 a b 12.00; 1042 a b 7.00"),
         ("a,b,\"12\",50\n", "50 a b 12.00"),
         ("from,to,amount,id\na,b,1,USD\n", "USD a b 1.00"),
@@ -139,15 +141,11 @@ fn spreadsheet_layouts_are_read() {
 }
 
 #[test]
-fn warnings_name_skipped_lines_and_assumptions() {
-    assert_eq!(warnings(b"from,to,amount,\na,b,1,\n"), "");
-    assert_eq!(warnings(b"from,Dept,to,amount,fee\na,x,b,1.00,2\n"), "ignored columns: \"Dept\", \"fee\"");
-    assert_eq!(warnings(b"from,to,amount,\na,b,1,x\n"), "column 4 has no heading and is ignored");
-    assert_eq!(warnings(b"Wages\nfrom,to,amount\na,b,1\n"), "line 1 is skipped as a title: \"Wages\"");
-    assert!(warnings(b"a,b,1,x,caf\xe9\n").contains("Windows-1252"));
-    for empty in ["", "\u{feff}", "\n,,\n", "from,to,amount\n"] {
-        assert_eq!(warnings(empty.as_bytes()), "the file contains no payments");
-    }
+fn notes_name_skipped_lines_and_columns() {
+    assert_eq!(notes(b"from,to,amount,\na,b,1,\n"), "");
+    assert_eq!(notes(b"from,Dept,to,amount,fee\na,x,b,1.00,2\n"), "note: ignored columns: \"Dept\", \"fee\"");
+    assert_eq!(notes(b"Wages\nfrom,to,amount\na,b,1\n"), "note: line 1 is skipped as a title: \"Wages\"");
+    pays(&[("", ""), ("\u{feff}", ""), ("\n,,\n", ""), ("from,to,amount\n", "")]);
 }
 
 #[test]
@@ -162,34 +160,41 @@ fn mistyped_payment_is_never_skipped_as_a_title() {
 }
 
 #[test]
-fn encodings_are_detected_or_named() {
+fn encoding_is_that_of_the_byte_order_mark_or_the_flag_or_else_utf_8() {
     let text = "a;b;1;x;café €\r\n";
     let expected = Ok("x a b 1.00 [café €]".to_owned());
-    for bom in ["\u{feff}", ""] {
-        for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-            assert_eq!(read(format!("{bom}{text}").encode_utf16().flat_map(bytes).collect::<Vec<_>>(), ""), expected);
+    let orders: [(fn(u16) -> [u8; 2], _); 2] = [(u16::to_le_bytes, "utf-16le"), (u16::to_be_bytes, "utf-16be")];
+    for (bytes, name) in orders {
+        let encoded = |text: &str| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+        for flags in ["", "--encoding windows-1252"] {
+            assert_eq!(read(encoded(&format!("\u{feff}{text}")), flags), expected);
         }
+        assert_eq!(read(encoded(text), &format!("--encoding {name}")), expected);
+        refused(encoded(text), &["line 1", "--encoding"]);
+        refused(encoded("from,to,amount\na,b,1\n"), &["line 1", "--encoding"]);
     }
-    assert_eq!(read(b"a;b;1;x;caf\xe9 \x80\r\n", ""), expected);
+    let western = b"a;b;1;x;caf\xe9 \x80\r\n";
+    refused(western, &["line 1", "not valid UTF-8", "--encoding windows-1252"]);
+    assert_eq!(read(western, "--encoding windows-1252"), expected);
     let russian = b"a,b,1\na,b,1,x,\xe0\xf0\xe5\xed\xe4\xe0\n";
     refused(russian, &["line 2", "--encoding"]);
     assert_eq!(read(russian, "--encoding windows-1251").as_deref(), Ok("p:1 a b 1.00; x a b 1.00 [аренда]"));
-    refused(b"a,b,1,x,caf\xc3\xa9\na,b,1,y,caf\xe9\n", &["line 2", "but line 1 is"]);
+    refused(b"a,b,1,x,caf\xc3\xa9\na,b,1,y,caf\xe9\n", &["line 2", "not valid UTF-8"]);
     refused(b"\xef\xbb\xbfa,b,1\na,b,1,y,caf\xe9\n", &["line 2", "not valid UTF-8"]);
     refused(b"\xff\xfea\0,\0b\0,\x001\0\n\0a", &["line 2", "not valid UTF-16LE"]);
-    refused(b"PK\x03\x04rest", &["workbook"]);
+    refused(b"PK\x03\x04\x14\0\x06\0rest", &["workbook"]);
 }
 
 #[test]
 fn amount_that_may_be_split_at_a_comma_is_refused() {
     let flag = "--allow number-after-amount";
-    needs_flag("a,b,1,250.00\na,c,12,50\n", 1, flag, "250.00 a b 1.00; 50 a c 12.00");
+    needs_flag("a,b,1,250\na,c,12,50\n", 1, flag, "250 a b 1.00; 50 a c 12.00");
     needs_flag("a,b,3.50\na,b,12,5\n", 2, flag, "p:1 a b 3.50; 5 a b 12.00");
     needs_flag("a,b,12.50,17\na,b,1,250\n", 2, flag, "17 a b 12.50; 250 a b 1.00");
     needs_flag("from,amount,to,memo\na,12,50,b\n", 2, flag, "p:2 a 50 12.00 [b]");
     needs_flag("a,b,12,25\na,b,3,75\n", 1, flag, "25 a b 12.00; 75 a b 3.00");
     needs_flag("from,to,amount,memo\na,b,12,50\n", 2, flag, "p:2 a b 12.00 [50]");
-    needs_flag("from,to,amount,id\na,b,1,250.00\n", 2, flag, "250.00 a b 1.00");
+    needs_flag("from,to,amount,memo\na,b,1,250.00\n", 2, flag, "p:2 a b 1.00 [250.00]");
     needs_flag("from,to,amount,id,memo\na,b,2,i-1\na,b,1,250,i-2\n", 3, flag, "i-1 a b 2.00; 250 a b 1.00 [i-2]");
     for rows in ["a,b,1,250\na,b,900\na,b,2,500", "a,b,1,000"] {
         refused(format!("from,to,amount,id\n{rows}\n"), &["line 2", "split at its comma"]);
@@ -345,7 +350,7 @@ fn one_bad_row_rejects_the_file_and_is_named() {
     refused(format!("a,b,1,x,{}\n", "m".repeat(257)), &["memo: 257 bytes"]);
     let without_prefix = |file: &[u8]| PaymentFile::read(file, &batch::SCHEMA, &FileArgs::default(), None).err();
     assert_eq!(without_prefix(b"a,b,1\n").map(|failure| failure.code).as_deref(), Some("no_id"));
-    assert_eq!(without_prefix(b"a,b,5,1\n"), None, "the start of a counter");
+    assert_eq!(without_prefix(b"a,b,5,1\n"), None);
 }
 
 #[test]

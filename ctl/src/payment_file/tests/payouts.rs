@@ -12,7 +12,6 @@ fn file_without_a_payer_column_is_paid_from_the_named_account() {
         ("Amount,To\n5,b\n", "p:2 a b 5.00"),
         ("Payout report\nRecipient;Name;Amount;Currency\nb;Bo;12,50;EUR\n", "p:3 a b 12.50"),
         ("id,seller_id,amount\nx,b,5\n", "x a b 5.00"),
-        ("to,recipient,amount\nb,Bo,5\n", "p:2 a b 5.00"),
     ] {
         assert_eq!(read(file, "--from a").as_deref(), Ok(expected), "{file:?}");
     }
@@ -37,7 +36,7 @@ fn payer_in_the_file_must_be_the_named_account() {
 #[test]
 fn ambiguous_payout_file_pays_nothing() {
     for (file, cause) in [
-        ("c,200,5.00\n", "200 can be the amount, or an account"),
+        ("c,200,5000\n", "200 can be the amount, or an account"),
         ("b,12,50\n", "split at its comma"),
         ("b,12.50\nTotal,12.50\n", "totals row"),
         ("to,amount\nb,12.50\n,12.50\n", "totals row"),

@@ -89,19 +89,19 @@ impl Forecast {
 }
 
 async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<Prediction, ApiError> {
-    let Written { outcome, duplicate, .. } =
-        match node.ask(NodeRequest::DryRun { request: request.clone(), by: String::new(), height_min }).await {
-            Ok(NodeReply::DryRun { written, .. }) => written,
-            Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
-            Err(error) if error.code == codes::ID_REUSED => {
-                let cause = "its id was used for a different request, which may be paid already".to_owned();
-                return Ok(Prediction { is_recorded: false, refusal: Some((error.code, cause)) });
-            }
-            Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
-                return Ok(Prediction { is_recorded: false, refusal: Some((error.code, error.message)) });
-            }
-            Err(error) => return Err(error),
-        };
+    let query = NodeRequest::ExplainedDryRun { request, by: String::new(), height_min, is_remainder: false };
+    let (Written { outcome, duplicate, .. }, cause) = match node.ask(query).await {
+        Ok(NodeReply::ExplainedDryRun { written, cause, .. }) => (written, cause),
+        Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
+        Err(error) if error.code == codes::ID_REUSED => {
+            let cause = "its id was used for a different request, which may be paid already".to_owned();
+            return Ok(Prediction { is_recorded: false, refusal: Some((error.code, cause)) });
+        }
+        Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
+            return Ok(Prediction { is_recorded: false, refusal: Some((error.code, error.message)) });
+        }
+        Err(error) => return Err(error),
+    };
     let refusal = match outcome {
         WriteOutcome::Committed => None,
         WriteOutcome::Refused { code, message } if duplicate => {
@@ -110,8 +110,7 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
         WriteOutcome::Refused { code, message }
             if [Refusal::AccountClosed, Refusal::AccountFrozen].iter().any(|refusal| refusal.code() == code) =>
         {
-            let account = refused_account(&node, request, height_min, &code).await;
-            match account {
+            match cause.account {
                 Some(account) => Some((code, format!("{message}: {account}"))),
                 None => Some((code, message)),
             }
@@ -122,14 +121,4 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
         }
     };
     Ok(Prediction { is_recorded: duplicate, refusal })
-}
-
-/// The account for which a request is refused with `code`. A separate query, because older nodes do not support it.
-async fn refused_account(node: &NodeClient, request: Vec<u8>, height_min: u64, code: &str) -> Option<String> {
-    let query = NodeRequest::ExplainedDryRun { request, by: String::new(), height_min, is_remainder: false };
-    let NodeReply::ExplainedDryRun { written, cause, .. } = node.ask(query).await.ok()? else { return None };
-    match &written.outcome {
-        WriteOutcome::Refused { code: now, .. } if now == code => cause.account,
-        _ => None,
-    }
 }

@@ -2,7 +2,7 @@
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, codes};
 use raftbank_client::NodeClient;
-use raftbank_ledger::{Entry, LocalDate, RequestId};
+use raftbank_ledger::{Day, Entry, LocalDate, RequestId};
 use tokio::task::JoinSet;
 
 use crate::failure::Failure;
@@ -67,7 +67,7 @@ pub async fn locate<K: Copy + Send + 'static>(
 }
 
 /// Visits the entries at these positions, reading each block once. The flag says that a row without a date matches the
-/// entry's, because the ledger's time zone may have supplied that.
+/// entry's, because the ledger's time zone or the leader's clock may have supplied that.
 pub async fn entries<K: Copy + Ord>(
     node: &NodeClient,
     mut located: Vec<Located<K>>,
@@ -78,11 +78,18 @@ pub async fn entries<K: Copy + Ord>(
     let mut located = located.into_iter().peekable();
     while let Some(height) = located.peek().map(|next| next.height) {
         let block = node.block(height).await?;
+        let time_ms = block.header.time_ms;
+        let is_backdated = |entry: &Entry| entry.request.date.is_some_and(|date| date < Day::of(time_ms));
+        let mut parent_ms = 0;
+        if height > 0 && block.entries.iter().any(is_backdated) {
+            parent_ms = node.block(height - 1).await?.header.time_ms;
+        }
         while let Some(Located { index, key, .. }) = located.next_if(|next| next.height == height) {
             let entry = block.entries.get(index as usize).ok_or_else(|| {
                 Failure::new(FailKind::Corruption, "bad_block", format!("block {height} has no request {index}"))
             })?;
-            visit(key, entry, has_zone && LocalDate::of(entry.request.date, block.header.time_ms).get().is_some());
+            let date = LocalDate::after(entry.request.date, time_ms, parent_ms);
+            visit(key, entry, date.is_by_clock() || (has_zone && date.get().is_some()));
         }
     }
     Ok(())

@@ -40,17 +40,15 @@ pub async fn run(
     metadata: &Metadata,
 ) -> Result<(), Failure> {
     let file = PaymentFile::read(files::open(path)?, &SCHEMA, args, prefix)?;
-    for warning in &file.warnings {
-        note(&format!("warning: {warning}"));
+    for line in file.notes() {
+        note(&line);
+    }
+    if file.row_count() == 0 {
+        note("warning: the file contains no payments");
     }
     // Report an unreachable node once, not for each row.
     context.node.connect().await?;
-    let mut priced = Priced::new(file, &context.node).await?;
-    // Payments go on even if this program does not know the ledger's zone, and each row reports its own failure.
-    if let Ok(calendar) = context.node.calendar().await {
-        crate::caveats::warn_about_calendar(&calendar);
-    }
-    priced.ambiguities.confirm(path, args.dry_run)?;
+    let mut priced = Priced::new(file, &context.node, None).await?;
     if !args.allows(Allow::RepaddedIds) {
         padding::check(&context.node, &mut priced).await?;
     }

@@ -1,5 +1,6 @@
-//! A spreadsheet saves the id `000417` as `417`, which the ledger has never seen. So a row with a numeric id is refused
-//! if the same payment was made under the same number with other padding.
+//! A spreadsheet saves the id `000417` as `417`, which the ledger has never seen. A file with such ids can have been
+//! paid with `--allow numeric-ids` or by an earlier release. So a row with a numeric id is refused if the same payment
+//! was made under the same number with other padding.
 
 use std::collections::BTreeSet;
 
@@ -9,19 +10,15 @@ use raftbank_ledger::{Metadata, Outcome, Request};
 
 use super::{lookups, transfer};
 use crate::failure::Failure;
-use crate::output::progress;
 use crate::payment_file::{Priced, at_line};
 
 /// The widest padding that is looked for.
 const DIGITS_MAX: usize = 20;
-/// The number of ids, spread over the file, that are looked up in every width. The others are looked up only in the
-/// widths that this sample found.
-const SAMPLE_MAX: usize = 100;
-/// Rows that are looked up together.
-const CHUNK_ROWS: usize = 1_000;
+/// The most rows that are checked, spread over the file. Each takes a lookup for every width.
+const ROWS_MAX: usize = 1_000;
 
 pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure> {
-    let count = priced.file.numeric_ids;
+    let count = priced.numeric_ids;
     if count == 0 {
         return Ok(());
     }
@@ -31,29 +28,20 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
     {
         return Err(error.into());
     }
-    let sample: Vec<_> = numbered(priced)?.step_by(count.div_ceil(SAMPLE_MAX)).collect::<Result<_, _>>()?;
-    let found = twins(node, &sample, &(0..=DIGITS_MAX).collect()).await?;
-    let widths: BTreeSet<usize> = found.iter().map(|located| located.key.1).collect();
-    if widths.is_empty() {
-        return Ok(());
+    let numbered = priced.rows()?.filter(|row| !matches!(row, Ok((row, _)) if !row.has_numeric_id()));
+    let mut rows = Vec::new();
+    let mut keys = Vec::new();
+    for (at, row) in numbered.step_by(count.div_ceil(ROWS_MAX)).enumerate() {
+        let (row, amount) = row?;
+        let line = row.line;
+        let request = transfer(row, amount, &Metadata::default())?;
+        let widths = padded(&request, 1).len()..=DIGITS_MAX;
+        keys.extend(widths.filter(|width| *width != request.id.as_str().len()).map(|width| (at, width)));
+        rows.push((line, request));
     }
-    let mut rows = numbered(priced)?;
-    let mut done = 0;
-    let mut show = progress("ids looked up");
-    loop {
-        let chunk: Vec<_> = rows.by_ref().take(CHUNK_ROWS).collect::<Result<_, _>>()?;
-        if chunk.is_empty() {
-            return Ok(());
-        }
-        check_rows(node, &chunk, &widths).await?;
-        done += chunk.len() as u64;
-        show(done, count as u64);
-    }
-}
-
-async fn check_rows(node: &NodeClient, rows: &[(u64, Request)], widths: &BTreeSet<usize>) -> Result<(), Failure> {
+    let twins = lookups::locate(node, keys, |(at, width): (usize, usize)| padded(&rows[at].1, width)).await?;
     let mut paid = BTreeSet::new();
-    lookups::entries(node, twins(node, rows, widths).await?, |(at, width), entry, has_local_date| {
+    lookups::entries(node, twins, |(at, width), entry, has_local_date| {
         let request = &rows[at].1;
         let twin = &entry.request;
         let is_same_day = twin.date == request.date || has_local_date && request.date.is_none();
@@ -76,29 +64,6 @@ async fn check_rows(node: &NodeClient, rows: &[(u64, Request)], widths: &BTreeSe
     Err(at_line(*line, Failure::new(FailKind::Refused, "id_reused", message).hint(hint)))
 }
 
-/// The recorded ids that are those of these rows in another of these widths, by row and width. Width 0 is unpadded.
-async fn twins(
-    node: &NodeClient,
-    rows: &[(u64, Request)],
-    widths: &BTreeSet<usize>,
-) -> Result<Vec<lookups::Located<(usize, usize)>>, Failure> {
-    let mut keys = Vec::new();
-    for (at, (_, request)) in rows.iter().enumerate() {
-        let own = request.id.as_str().len();
-        let unpadded = padded(request, 0).len();
-        let is_other =
-            |width: &&usize| if **width == 0 { unpadded != own } else { **width > unpadded && **width != own };
-        keys.extend(widths.iter().filter(is_other).map(|width| (at, *width)));
-    }
-    lookups::locate(node, keys, |(at, width)| padded(&rows[at].1, width)).await
-}
-
 fn padded(request: &Request, width: usize) -> String {
-    format!("{:0>width$}", request.id.as_str().trim_start_matches('0'), width = width.max(1))
-}
-
-/// The lines and requests of the rows with numeric ids.
-fn numbered(priced: &mut Priced) -> Result<impl Iterator<Item = Result<(u64, Request), Failure>> + Send, Failure> {
-    let rows = priced.rows()?.filter(|row| !matches!(row, Ok((row, _)) if row.numeric_id().is_none()));
-    Ok(rows.map(|row| row.and_then(|(row, amount)| Ok((row.line, transfer(row, amount, &Metadata::default())?)))))
+    format!("{:0>width$}", request.id.as_str().trim_start_matches('0'))
 }

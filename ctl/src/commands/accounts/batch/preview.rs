@@ -60,7 +60,7 @@ struct RepeatedIds(BTreeMap<RequestId, Option<Hash>>);
 
 impl RepeatedIds {
     fn of(priced: &mut Priced) -> Result<Self, Failure> {
-        let lines = priced.file.repeats.clone();
+        let lines = priced.repeats.clone();
         let mut ids = BTreeMap::new();
         if !lines.is_empty() {
             let rows = priced.file.rows()?.flatten().filter(|row| lines.binary_search(&row.line).is_ok());

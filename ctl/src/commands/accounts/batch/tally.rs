@@ -46,7 +46,7 @@ impl Tally {
         Self {
             unsent: priced.file.row_count(),
             total: priced.totals_text(),
-            repeats: priced.file.repeats.clone(),
+            repeats: priced.repeats.clone(),
             paid: priced.totals.keys().map(|asset| (*asset, 0)).collect(),
             ..Self::default()
         }
