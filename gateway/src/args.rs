@@ -108,7 +108,8 @@ pub enum TokenCommand {
         local: bool,
     },
     /// Revoke a token, and end its event streams and web sessions. A revocation is final, and takes effect at every
-    /// connected gateway within a second. Without a quorum, it takes effect only on this machine, and the command fails.
+    /// connected gateway within a second. Without a quorum, it takes effect only on this machine, and the command
+    /// fails.
     Revoke {
         /// Name of the token.
         name: String,
@@ -130,7 +131,8 @@ pub struct AddArgs {
     #[arg(long = "role", value_enum, required = true, value_delimiter = ',', value_name = "ROLE")]
     pub roles: Vec<Role>,
     /// Restrict the token to this account (repeatable). `shop:*` matches every name that starts with `shop:`. The
-    /// token sees only the steps of a request that touch its accounts. Default: all accounts. Required with `--role spend`.
+    /// token sees only the steps of a request that touch its accounts. Default: all accounts. Required with
+    /// `--role spend`.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
     /// Let the token pay, refund or hold money only for this account (repeatable), with prefixes as in `--account`.

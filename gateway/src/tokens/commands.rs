@@ -121,7 +121,7 @@ pub(super) fn check_renewable(token: &Token, old: &[Token], expires: Option<Expi
     let name = &token.name;
     if old.iter().any(|old| !old.has_expired()) {
         return Err(Failure::Usage(format!(
-            "the old secret of token {name} still works; once no client uses it, first run: token renew {name} --end-old"
+            "the old secret of token {name} still works; once no client uses it, run: token renew {name} --end-old"
         )));
     }
     if token.has_expired() && expires.is_none() {

@@ -69,7 +69,8 @@ fn check_spender(Token { name, ids, .. }: &Token) -> Result<(), Failure> {
     }
     if ids.is_none() {
         return Err(Failure::Usage(format!(
-            "the spend role needs --ids, or the token could take a request id that someone else will use; add --ids {name}:"
+            "the spend role needs --ids, or the token could take a request id that someone else will use; \
+             add --ids {name}:"
         )));
     }
     Ok(())

@@ -73,7 +73,7 @@ fn rest_held_again(market: &Market) {
     market.write("holds/rest/post", "second", json!({}));
     market.get("/refund?payment=first").has(&["A later request captured this from hold rest"]);
     let review = market.get("/refund/review?id=r3&payment=first&scope=all");
-    review.has(&["also returns the 40.00 EUR that was captured later from the hold rest"]).lacks(&["--step"]);
+    review.has(&["would also return money that a later request captured"]).lacks(&["--step", "Confirm refund"]);
 }
 
 fn captures_behind_many_adjustments(market: &Market) {
