@@ -62,10 +62,6 @@ pub struct Args {
     #[arg(long, value_name = "DIR", requires = "adopting")]
     pub from: Option<PathBuf>,
 
-    /// Internal: `bankctl cluster install` knows whether the cluster uses its tokens, and configures the gateway itself.
-    #[arg(long, hide = true, requires = "join")]
-    pub keep_gateway_config: bool,
-
     /// After a lost disk, create the data directory from the join file ID.join beside the configuration, then run the
     /// node. With --init, exit instead of running it. Without that file, print the commands that make it.
     #[arg(long, conflicts_with_all = actions_except("init"))]

@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use raftbank_ledger::{LEVEL_SETTINGS, MemberNumber};
+use raftbank_ledger::MemberNumber;
 use raftbank_proofs::{Join, SignerKey};
 use raftbank_service::config::Settings;
 use raftbank_service::{EXIT_INTERNAL, Failure, output};
@@ -14,16 +14,20 @@ use raftbank_store::SledStore;
 
 use crate::args::Args;
 use crate::config::genesis::GenesisBlock;
-use crate::config::{Config, gateway, node_key, relays};
+use crate::config::{Config, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
 use crate::offline::refound::{Caller, LeaderCheck};
-use crate::offline::restore;
-use crate::offline::{check_config, dump, import, migrate, refound, repair, staging, survivor_report, verify};
+use crate::offline::{
+    check_config, dump, import, migrate, refound, repair, restore, scratch, staging, survivor_report, verify,
+};
 use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
 pub fn run(args: &Args) -> Result<u8, Failure> {
+    if makes_temporary_copies(args) {
+        scratch::remove_on_signal()?;
+    }
     check_hashing()?;
     if let Some(old) = &args.migrate {
         return print_result(migrate::run(args, old)?);
@@ -106,6 +110,11 @@ fn run_as_member(args: &Args, config: &Config, keys: Vec<SignerKey>) -> Result<u
     server::serve(args, config, NodeIdentity { genesis, join, keys })
 }
 
+fn makes_temporary_copies(args: &Args) -> bool {
+    let reads_a_path = [&args.verify, &args.dump, &args.migrate, &args.restore].iter().any(|path| path.is_some());
+    reads_a_path || args.refound || args.survivor_report
+}
+
 /// With wrong hashes, a node would flag sound data as corrupt, or write blocks that no other machine accepts.
 fn check_hashing() -> Result<(), Failure> {
     raftbank_ledger::check_hashing().map_err(|fault| Failure::Other {
@@ -179,10 +188,6 @@ fn init_from_genesis(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]
 fn init_from_join_file(args: &Args, config: &Config, file: &Path, keys: &[SignerKey]) -> Result<(), Failure> {
     let genesis = data_dir::join(config, file, keys, args.from.as_deref()).map_err(in_data_dir(config))?;
     report_created(config, &genesis)?;
-    let has_settings = data_dir::joined(config)?.is_some_and(|join| join.level >= LEVEL_SETTINGS);
-    if args.init && has_settings && !args.keep_gateway_config {
-        gateway::enable_cluster_tokens(&args.config);
-    }
     Ok(())
 }
 

@@ -25,6 +25,7 @@ mod server;
 pub mod verify;
 
 pub use offline::chain_writer::ChainWriter;
+pub use offline::scratch::finish_if_interrupted;
 
 /// Name and version, as reported to peers, relays and `status`.
 const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));

@@ -15,12 +15,13 @@ fn end_with_bankctl() {
         return;
     };
     // If it was killed before this call, no signal will come.
-    if set_parent_process_death_signal(Some(Signal::KILL)).is_ok() && test_kill_process(parent) == Err(Errno::SRCH) {
+    if set_parent_process_death_signal(Some(Signal::TERM)).is_ok() && test_kill_process(parent) == Err(Errno::SRCH) {
         std::process::exit(1);
     }
 }
 
 fn main() -> ExitCode {
+    raftbankd::finish_if_interrupted();
     end_with_bankctl();
     raftbank_service::exit("raftbankd", raftbankd::commands::run(&raftbank_args::parse::<Args>()))
 }

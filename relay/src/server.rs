@@ -61,6 +61,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
 
 fn check_paths(config: &Config) -> Result<(), Failure> {
     paths::check_directory("log.dir", &config.log.dir)?;
+    paths::check_directory("relay.data_dir", &config.relay.data_dir)?;
     match server::check_path(&config.relay.socket) {
         Ok(_) | Err(BindError::Io { .. }) => paths::check_socket_directory("relay.socket", &config.relay.socket),
         Err(error) => Err(Failure::Usage(format!("relay.socket: {error}"))),

@@ -4,7 +4,6 @@
 //! The configuration is one TOML file. An environment variable can override any key: `RAFTBANKD_NODE__ID=n1` sets `id`
 //! in `[node]`. Unknown keys are errors, and every error names the file and the key.
 
-pub mod gateway;
 pub mod genesis;
 pub mod node_key;
 pub mod relays;

@@ -141,7 +141,7 @@ fn create_joined(config: &Config, genesis: &GenesisBlock, join: &Join, copy: Opt
 
 fn adopt(staged: &Path, config: &Config, join: &Join, copy: &Path) -> Result<(), Failure> {
     let meta = new_meta(config, join.genesis.hash(), join.number)?;
-    let adopted = adoption::run(staged, config, &meta, adoption::donor(config, copy), || true)?;
+    let adopted = adoption::run(staged, config, &meta, adoption::donor(config, copy))?;
     let Adopted { identity, height, members, later_voters, .. } = adopted.expect("no height limits a join");
     // A restore or --refound renumbers the log's records, so the member could not follow its leader.
     let expected = join.members.identity(meta.cluster_id);

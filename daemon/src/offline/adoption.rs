@@ -18,15 +18,9 @@ pub fn donor<'a>(config: &Config, dir: &'a Path) -> Donor<'a> {
     Donor { dir, index: None, is_own: false, height_max: u64::MAX, uid }
 }
 
-/// Adopts the files into a staging area, shows the progress, and has the node verify them after its start. It stops once
-/// `may_continue` returns false. For `None`, see [`SledStore::adopt`].
-pub fn run(
-    staged: &Path,
-    config: &Config,
-    meta: &Meta,
-    donor: Donor<'_>,
-    may_continue: impl Fn() -> bool,
-) -> Result<Option<Adopted>, Failure> {
+/// Adopts the files into a staging area, shows the progress, and has the node verify them after its start. For
+/// `None`, see [`SledStore::adopt`].
+pub fn run(staged: &Path, config: &Config, meta: &Meta, donor: Donor<'_>) -> Result<Option<Adopted>, Failure> {
     let mut line = None::<(AdoptionStep, ProgressLine)>;
     let mut show = |step, done, total| {
         let (verb, unit, scale) = match step {
@@ -36,7 +30,7 @@ pub fn run(
         line.take_if(|(shown, _)| *shown != step);
         let (_, line) = line.get_or_insert_with(|| (step, ProgressLine::counting(verb, unit, Some(total / scale))));
         line.set(done / scale);
-        may_continue()
+        true
     };
     let adopted = SledStore::adopt(staged, meta, donor, config.storage.limits(), &mut show);
     let adopted = adopted.map_err(|error| match error {

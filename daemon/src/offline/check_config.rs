@@ -13,9 +13,10 @@ use crate::config::genesis::GenesisBlock;
 /// How long this machine's hash rate is measured.
 const MEASURE: Duration = Duration::from_millis(200);
 
-/// Fails for a log directory or a socket path that a start would reject.
+/// Fails for a directory or a socket path that a start would reject.
 pub fn check_paths(config: &Config) -> Result<(), Failure> {
     paths::check_directory("log.dir", &config.log.dir)?;
+    paths::check_data_directory("node.data_dir", &config.node.data_dir)?;
     match check_path(&config.node.socket) {
         // The socket may be meant for the data directory, which `--init` has yet to create.
         Ok(_) if config.node.socket.parent() == Some(&config.node.data_dir) => Ok(()),

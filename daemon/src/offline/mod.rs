@@ -17,6 +17,7 @@ mod progress;
 pub mod refound;
 pub mod repair;
 pub mod restore;
+pub mod scratch;
 pub mod staging;
 pub(crate) mod stopped;
 pub mod survivor_report;

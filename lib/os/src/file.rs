@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// Reads the first `bytes_max` bytes of a file, and ignores the rest. To detect a file that is too long, ask for one
 /// byte more than is allowed.
@@ -82,6 +83,18 @@ pub fn scratch_dir() -> PathBuf {
     }
     // A container with a read-only root may have only `/tmp`.
     if rustix::fs::access("/var/tmp", rustix::fs::Access::WRITE_OK).is_ok() { "/var/tmp" } else { "/tmp" }.into()
+}
+
+/// Tells this process's temporary directories from those of all others.
+pub fn scratch_id() -> u64 {
+    // Containers may share the directory, and repeat a process id. Such an id has at most 22 bits.
+    static ID: LazyLock<u64> = LazyLock::new(|| (crate::time::now_ms() << 22) | u64::from(std::process::id()));
+    *ID
+}
+
+/// How the names of the directories begin that the process with this [`scratch_id`] creates in [`scratch_dir`].
+pub fn scratch_prefix(id: u64) -> String {
+    format!("raftbank-{id:016x}-")
 }
 
 #[cfg(test)]

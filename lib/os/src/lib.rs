@@ -8,6 +8,8 @@ pub mod file;
 pub mod generated;
 mod skip;
 #[cfg(feature = "linux")]
+pub mod stream;
+#[cfg(feature = "linux")]
 pub mod terminal;
 pub mod time;
 #[cfg(any(test, feature = "write"))]

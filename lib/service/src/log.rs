@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_os::stream::Blocking;
 use raftbank_os::time::local_clock;
 use serde::Deserialize;
 use tracing::{Event, Subscriber};
@@ -115,7 +116,8 @@ pub fn init(
         Some(Err(error)) => (None, Some(error)),
         None => (None, None),
     };
-    let stderr = Arc::new(Mutex::new(journal.is_none().then(|| Queue::start("standard error", io::stderr()))));
+    let stderr = journal.is_none().then(|| Queue::start("standard error", Blocking(io::stderr())));
+    let stderr = Arc::new(Mutex::new(stderr));
     let (full_stderr, brief_stderr) = match style {
         Style::Full => (Arc::clone(&stderr), None),
         Style::Brief => (SharedQueue::default(), Some(BriefLines(Arc::clone(&stderr)))),

@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind, Write};
 use std::process::ExitCode;
 
 use raftbank_codec::excerpt;
+use raftbank_os::stream::Blocking;
 
 use crate::failure::{EXIT_INTERNAL, Failure, REASON_CHARS_MAX};
 use crate::journal;
@@ -15,7 +16,7 @@ use crate::journal;
 /// # Errors
 /// As [`written`].
 pub fn text(text: impl Display) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
+    let mut out = Blocking(io::stdout().lock());
     written(write!(out, "{text}").and_then(|()| out.flush()))
 }
 
@@ -47,7 +48,7 @@ pub fn note(line: impl Display) {
 
 /// Like [`note`], without the line break.
 pub fn status(text: impl Display) {
-    let _ = io::stderr().write_all(text.to_string().as_bytes());
+    let _ = Blocking(io::stderr()).write_all(text.to_string().as_bytes());
 }
 
 /// Converts the result of a daemon's `main` to an exit code, and prints a failure that occurred before logging started.

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use raftbank_os::file::parent_dir;
+use rustix::fs::{Access, access};
 
 use crate::failure::Failure;
 
@@ -21,6 +22,23 @@ pub fn check_directory(key: &str, dir: &Path) -> Result<(), Failure> {
     }
     let existing = dir.ancestors().find(|ancestor| ancestor.symlink_metadata().is_ok());
     judge(key, dir, try_writing_in(existing.unwrap_or(Path::new("."))))
+}
+
+/// Like [`check_directory`], for a directory that a running daemon may be using. Nothing is tried in it.
+///
+/// # Errors
+/// The directory cannot be created or written.
+pub fn check_data_directory(key: &str, dir: &Path) -> Result<(), Failure> {
+    match fs::metadata(dir) {
+        // Root could write there, but the service's user cannot.
+        Ok(found) if found.is_dir() && found.permissions().readonly() => {
+            Err(Failure::Usage(format!("{key} = \"{}\" is read-only; make it writable with chmod u+w", dir.display())))
+        }
+        Ok(found) if found.is_dir() => {
+            access(dir, Access::WRITE_OK).map_err(|error| Failure::of_setting(key, dir, error.into()))
+        }
+        _ => check_directory(key, dir),
+    }
 }
 
 /// Checks the directory of the socket in the setting `key`, which the daemon does not create.

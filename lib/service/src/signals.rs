@@ -4,12 +4,11 @@
 //! The sender does not tell these two apart, because a shell passes a hangup on to its jobs as `kill` would. What does
 //! is whether the terminal has just gone.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use raftbank_os::terminal;
+use raftbank_os::terminal::{self, TerminalUser};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
@@ -35,40 +34,53 @@ pub enum Signal {
 /// The signal handlers or the thread cannot be set up.
 pub fn watch(mut handler: impl FnMut(Signal) + Send + 'static) -> Result<(), Failure> {
     let failed = |error| Failure::io("cannot install signal handlers")(error);
-    let ends_with_terminal = watch_terminal().map_err(failed)?;
+    let terminals = Terminals::watch().map_err(failed)?;
     let mut signals = Signals::new([SIGTERM, SIGINT, SIGHUP]).map_err(failed)?;
     let work = move || {
         for signal in signals.forever() {
-            let is_reload = signal == SIGHUP && !is_hangup(&ends_with_terminal);
+            let is_reload = signal == SIGHUP && !terminals.has_one_closed();
             handler(if is_reload { Signal::Reload } else { Signal::Stop });
         }
     };
     thread::Builder::new().name("signals".to_owned()).spawn(work).map(drop).map_err(failed)
 }
 
-/// Returns a flag that is set for as long as closing a terminal should stop this process.
-fn watch_terminal() -> std::io::Result<Arc<AtomicBool>> {
-    let ends_with_terminal = Arc::new(AtomicBool::new(terminal::is_attached() && !terminal::ignores_hangup()));
-    let flag = Arc::clone(&ends_with_terminal);
-    let work = move || {
-        while terminal::is_attached() {
-            thread::sleep(DETACHED_AFTER);
-        }
-        thread::sleep(DETACHED_AFTER);
-        flag.store(false, Ordering::Relaxed);
-    };
-    if ends_with_terminal.load(Ordering::Relaxed) {
-        thread::Builder::new().name("terminal".to_owned()).spawn(work)?;
-    }
-    Ok(ends_with_terminal)
-}
+/// The terminals whose closing stops this process.
+#[derive(Clone)]
+struct Terminals(Arc<Mutex<Vec<TerminalUser>>>);
 
-fn is_hangup(ends_with_terminal: &AtomicBool) -> bool {
-    if !ends_with_terminal.load(Ordering::Relaxed) {
-        return false;
+impl Terminals {
+    fn watch() -> std::io::Result<Self> {
+        let users = if terminal::ignores(SIGHUP) { Vec::new() } else { TerminalUser::up_to_the_window() };
+        let terminals = Self(Arc::new(Mutex::new(users)));
+        if !terminals.users().is_empty() {
+            let shared = terminals.clone();
+            thread::Builder::new().name("terminal".to_owned()).spawn(move || shared.forget_outlived())?;
+        }
+        Ok(terminals)
     }
-    thread::sleep(CLOSING_TIME);
-    !terminal::is_attached()
+
+    fn has_one_closed(&self) -> bool {
+        let users = self.users();
+        if users.is_empty() {
+            return false;
+        }
+        thread::sleep(CLOSING_TIME);
+        !users.iter().all(TerminalUser::is_attached)
+    }
+
+    fn forget_outlived(&self) {
+        let mut users = self.users();
+        while !users.is_empty() {
+            users.retain(TerminalUser::is_attached);
+            thread::sleep(DETACHED_AFTER);
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&users);
+        }
+    }
+
+    fn users(&self) -> Vec<TerminalUser> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
 }
 
 #[cfg(test)]

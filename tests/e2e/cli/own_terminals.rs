@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -58,10 +59,12 @@ impl Manual {
     }
 
     fn wait_for_log(&self, config: &str, texts: &[&str]) {
-        eventually(&format!("{config} logs one of {texts:?}"), || {
-            let mut files = fs::read_dir(self.file(&format!("{config}.log"))).into_iter().flatten().flatten();
-            files.any(|file| texts.iter().any(|text| fs::read_to_string(file.path()).unwrap().contains(text)))
-        });
+        eventually(&format!("{config} logs one of {texts:?}"), || self.has_logged(config, texts));
+    }
+
+    fn has_logged(&self, config: &str, texts: &[&str]) -> bool {
+        let mut files = fs::read_dir(self.file(&format!("{config}.log"))).into_iter().flatten().flatten();
+        files.any(|file| texts.iter().any(|text| fs::read_to_string(file.path()).unwrap().contains(text)))
     }
 
     fn pay(&self) {
@@ -88,6 +91,30 @@ fn kill_reloads_a_daemon_and_closing_its_terminal_stops_it() {
         cluster.wait_for_log(config, &["stopped on request"]);
         eventually("the daemon ends", || has_ended(pid));
     }
+}
+
+/// Does what sudo does in a pipeline: runs a command on a second terminal, which stays open, and passes a hangup on.
+const SECOND_TERMINAL: &str = "
+import os, pty, signal, sys
+child, terminal = pty.fork()
+if child == 0:
+    os.execvp(sys.argv[1], sys.argv[1:])
+signal.signal(signal.SIGHUP, lambda *_: os.kill(child, signal.SIGHUP))
+signal.signal(signal.SIGTERM, lambda *_: os.kill(child, signal.SIGKILL))
+os.waitpid(child, 0)
+";
+
+#[test]
+fn closing_the_outer_of_two_terminals_stops_a_daemon() {
+    let cluster = Manual::new();
+    fs::write(cluster.file("second.py"), SECOND_TERMINAL).unwrap();
+    let (terminal, pid) = cluster.job(&format!("python3 second.py {}", cluster.line("raftbankd", "n1")));
+    cluster.wait_for_log("n1", &STARTED);
+    terminal.close();
+    cluster.wait_for_log("n1", &["reloaded", "stopped on request"]);
+    let has_reloaded = cluster.has_logged("n1", &["reloaded"]);
+    let _ = signal_to(pid, libc::SIGTERM);
+    assert!(!has_reloaded);
 }
 
 #[test]
@@ -173,7 +200,14 @@ fn reason_for_a_failure_reaches_a_slow_reader() {
 fn check_config_rejects_what_a_start_would() {
     let cluster = Manual::new();
     let long = format!("/tmp/{}", "x".repeat(110));
+    fs::set_permissions(cluster.file("n1"), fs::Permissions::from_mode(0o550)).unwrap();
+    let read_only = cluster.daemon("raftbankd", "n1").arg("--check-config").output().unwrap();
+    fs::set_permissions(cluster.file("n1"), fs::Permissions::from_mode(0o750)).unwrap();
+    assert_eq!(read_only.status.code(), Some(2), "{read_only:?}");
+    assert!(String::from_utf8_lossy(&read_only.stderr).contains("n1\" is read-only"), "{read_only:?}");
     for (name, config, key, value, cause) in [
+        ("raftbankd", "n1", "NODE__DATA_DIR", "/proc/none", "node.data_dir"),
+        ("raftbank-relayd", "relay", "RELAY__DATA_DIR", "/proc/none", "relay.data_dir"),
         ("raftbankd", "n1", "LOG__DIR", "/proc/none", "log.dir"),
         ("raftbankd", "n1", "NODE__SOCKET", "/none/n1.sock", "No such file"),
         ("raftbankd", "n1", "NODE__SOCKET", &long, "is 107"),

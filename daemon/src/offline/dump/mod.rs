@@ -8,6 +8,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use raftbank_ledger::Block;
+use raftbank_os::stream::Blocking;
 use raftbank_proofs::block_json;
 use raftbank_service::{Failure, output};
 use raftbank_store::Salvage;
@@ -20,7 +21,7 @@ use crate::failure::of_store;
 pub fn run(dir: &Path) -> Result<(), Failure> {
     let reason = corruption_flag::read(dir)?;
     let salvage = Salvage::open(dir).map_err(of_store)?;
-    output::written(write(&salvage, reason.as_deref(), &mut BufWriter::new(io::stdout().lock())))
+    output::written(write(&salvage, reason.as_deref(), &mut BufWriter::new(Blocking(io::stdout().lock()))))
 }
 
 fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> io::Result<()> {

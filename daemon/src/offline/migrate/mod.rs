@@ -38,7 +38,7 @@ use crate::offline::staging;
 pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
     let checkpoint = args.checkpoint.as_deref().map(read_checkpoint).transpose()?;
     if args.inspect {
-        let scratch = Scratch::new(&raftbank_os::file::scratch_dir())?;
+        let scratch = Scratch::temporary()?;
         let source = Source::open(old, &scratch)?;
         return Ok(report::inspection(&ChainSummary::of(&source, checkpoint.as_ref())?, args.output));
     }

@@ -78,7 +78,7 @@ fn siblings(dir: &Path, meta: &OldMeta) -> BTreeSet<PathBuf> {
 }
 
 fn read(path: &Path, scratch: &Scratch) -> Result<ChainSummary, Failure> {
-    let copy = Scratch::new(&scratch.0)?;
+    let copy = Scratch::at(scratch.0.join("peers"))?;
     let directory = OldDirectory::open(path, &copy.0.join("peer"))?;
     ChainSummary::of(&Source::Directory(Box::new(directory)), None)
 }

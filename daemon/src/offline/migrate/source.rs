@@ -6,12 +6,12 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::Block;
+use raftbank_os::file::{scratch_dir, scratch_id, scratch_prefix};
 use raftbank_proofs::{Export, ExportError, format3};
 use raftbank_service::Failure;
 
 use super::directory::{LogEnd, OldDirectory};
 use crate::offline::staging;
-use crate::random;
 
 /// An old chain that can be read more than once.
 pub enum Source {
@@ -94,9 +94,9 @@ impl Source {
 pub struct Scratch(pub PathBuf, #[expect(dead_code, reason = "holds a lock")] File);
 
 impl Scratch {
-    /// Creates one in `parent`.
-    pub fn new(parent: &Path) -> Result<Self, Failure> {
-        Self::at(parent.join(format!("raftbank-inspect-{:016x}", random::number()?)))
+    /// Creates one in the temporary directory.
+    pub fn temporary() -> Result<Self, Failure> {
+        Self::at(scratch_dir().join(scratch_prefix(scratch_id()) + "inspect"))
     }
 
     /// Creates one beside a data directory, where there is room for a log. Its name is fixed, so that the next run
@@ -105,7 +105,8 @@ impl Scratch {
         Self::at(staging::beside(data_dir, "migration-scratch")?)
     }
 
-    fn at(path: PathBuf) -> Result<Self, Failure> {
+    /// Creates one at `path`, or empties the one that is there.
+    pub fn at(path: PathBuf) -> Result<Self, Failure> {
         let failed = || Failure::io(format!("creating {}", path.display()));
         fs::create_dir_all(path.parent().unwrap_or(&path)).map_err(failed())?;
         DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(failed())?;

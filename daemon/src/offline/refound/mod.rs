@@ -20,8 +20,8 @@ use raftbank_service::{Failure, output};
 use raftbank_store::{Donor, Reader, SledStore, StoreError, ViewFiles};
 
 pub(crate) use self::swap::{is_interrupted, kept_dir};
-use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
+use crate::config::{Config, relays};
 use crate::data_dir;
 use crate::data_dir::corruption_flag;
 use crate::data_dir::owner::DataOwner;
@@ -67,6 +67,7 @@ pub fn refound(
     }
     swap::check_movable(dir)?;
     if let LeaderCheck::Probe(keys) = check {
+        refuse_without_relays(config, caller)?;
         let heard = leader_probe::listen_as(config, keys, &member.meta, member.identity)?;
         refuse_other_version(&heard.refusals)?;
         refuse_second_recovery(&heard.refusals)?;
@@ -166,6 +167,17 @@ fn summary(config: &Config, height: u64, identity: Hash, caller: Caller) -> Resu
     ))
 }
 
+/// Having no way to look for a leader does not mean that there is none. A recovery has asked the operator instead.
+fn refuse_without_relays(config: &Config, caller: Caller) -> Result<(), Failure> {
+    match relays::resolve(config, data_dir::joined(config)?.as_ref()) {
+        Err(why) if caller == Caller::Operator => Err(Failure::Usage(format!(
+            "nothing was changed, because this node cannot check whether the cluster still has a leader: {why}. \
+             Correct that, or add --force if every other member is stopped or lost for good"
+        ))),
+        _ => Ok(()),
+    }
+}
+
 /// The members of another release cannot be heard, and may well have a leader.
 fn refuse_other_version(refusals: &[RelayConnection]) -> Result<(), Failure> {
     let Some((relay, why)) = refusal_for(refusals, RelayProblem::OtherVersion) else { return Ok(()) };
@@ -233,7 +245,7 @@ impl Survivor {
         let index = self.files.index();
         let donor = Donor { index: Some(&index), is_own: true, height_max, ..adoption::donor(config, dir) };
         let meta = data_dir::new_meta(config, genesis.cluster_id, self.number)?;
-        match adoption::run(new, config, &meta, donor, || true)? {
+        match adoption::run(new, config, &meta, donor)? {
             Some(adopted) if adopted.height == height_max => Ok(()),
             _ => Err(Failure::Corrupt(format!("the index in {} ends before block {height_max}", dir.display()))),
         }

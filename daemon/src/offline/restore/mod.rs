@@ -31,7 +31,7 @@ pub fn restore(args: &Args, config: &Config, dir: &Path) -> Result<Restored, Fai
     staging::create(&config.node.data_dir, "restoring", |staged| {
         staging::begin(staged)?;
         let takeover = Takeover::prepare(config)?;
-        let (writer, replayed) = replay(config, staged, Plan::new(args, dir)?, Dropped::in_dir(staged), || Ok(()))?;
+        let (writer, replayed) = replay(config, staged, Plan::new(args, dir)?, Dropped::in_dir(staged))?;
         Ok(Restored { replayed, cluster: takeover.finish(writer)? })
     })
     .map_err(|failure| match failure {

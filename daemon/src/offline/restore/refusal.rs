@@ -125,7 +125,7 @@ impl Explainer<'_> {
     fn command(&self, height: u64, keys_file: KeysFile) -> String {
         let args = self.args;
         let dir = self.backups.last().map_or(self.named, PathBuf::as_path);
-        let mut command = format!("bankctl restore {} --to {height}", quoted(dir));
+        let mut command = format!("bankctl restore {} --to block:{height}", quoted(dir));
         if let Some(keys) = &args.keys
             && keys_file == KeysFile::Keep
         {

@@ -24,16 +24,14 @@ use crate::offline::progress::ProgressLine;
 /// Blocks that are decoded and wait to be executed.
 const READ_AHEAD: usize = 4;
 
-/// Executes the planned blocks into a new data directory, and lists the rest as dropped. An error of `proceed`
-/// stops it.
+/// Executes the planned blocks into a new data directory, and lists the rest as dropped.
 pub fn replay(
     config: &Config,
     staged: &Path,
     plan: Plan,
     dropped: Dropped,
-    proceed: impl Fn() -> Result<(), Failure>,
 ) -> Result<(ChainWriter, Replayed), Failure> {
-    let (writer, requests) = begin(config, staged, &plan, &proceed)?;
+    let (writer, requests) = begin(config, staged, &plan)?;
     let start = writer.state().tip().clone();
     let mut replay = Replay {
         writer,
@@ -44,7 +42,7 @@ pub fn replay(
         revoked_later: BTreeSet::new(),
         dropped,
     };
-    replay.run(&plan, &proceed)?;
+    replay.run(&plan)?;
     replay.finish(plan)
 }
 
@@ -66,7 +64,7 @@ struct Replay {
 
 impl Replay {
     /// Takes in all blocks of the backup, while another thread reads and decodes them.
-    fn run(&mut self, plan: &Plan, proceed: &impl Fn() -> Result<(), Failure>) -> Result<(), Failure> {
+    fn run(&mut self, plan: &Plan) -> Result<(), Failure> {
         let first = self.start.height;
         std::thread::scope(|scope| {
             let (sender, blocks) = mpsc::sync_channel(READ_AHEAD);
@@ -87,7 +85,6 @@ impl Replay {
             }
             let mut progress = ProgressLine::new("executed", Some(plan.height - first));
             for (block, bytes) in blocks {
-                proceed()?;
                 progress.set(block.header.height.min(plan.height) - first);
                 self.execute_or_drop(plan, &block, bytes)?;
             }
@@ -130,20 +127,13 @@ impl Replay {
 }
 
 /// Creates the directory with the blocks of the copy, or else with block 0. Also returns the number of requests in it.
-fn begin(
-    config: &Config,
-    staged: &Path,
-    plan: &Plan,
-    proceed: &impl Fn() -> Result<(), Failure>,
-) -> Result<(ChainWriter, u64), Failure> {
+fn begin(config: &Config, staged: &Path, plan: &Plan) -> Result<(ChainWriter, u64), Failure> {
     let genesis = GenesisBlock::of_block(plan.genesis.clone())?;
     let mut adopted = None;
     if let Some(copy) = &plan.copy {
         let donor = Donor { height_max: plan.height, ..adoption::donor(config, copy) };
         let meta = data_dir::new_meta(config, genesis.cluster_id, 1)?;
-        let result = adoption::run(staged, config, &meta, donor, || proceed().is_ok());
-        proceed()?;
-        adopted = result?;
+        adopted = adoption::run(staged, config, &meta, donor)?;
         if adopted.is_none() {
             let copy = copy.display();
             output::note(format_args!(

@@ -54,7 +54,7 @@ pub fn describe(tokens: &[ValidToken]) -> Vec<String> {
         return Vec::new();
     }
     let mut lines = vec![format!(
-        "tokens that become valid: {}. A gateway accepts them if it has http.cluster_tokens = true. Revocations after \
+        "tokens that become valid: {}. Revocations after \
          the backup are undone. Before clients connect, revoke those that must not work here: raftbank-httpd token \
          revoke NAME",
         tokens.len()

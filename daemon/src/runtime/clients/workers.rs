@@ -9,7 +9,7 @@ use raftbank_api::consensus::{ConsensusReply, LOG_RECORDS_MAX};
 use raftbank_api::route::{IndexQuery, Listing};
 use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply};
 use raftbank_index::{View, Zone};
-use raftbank_ledger::{Account, AccountState, Hash, Prefix, State, TIME_ZONE_KEY};
+use raftbank_ledger::{Account, AccountState, Hash, State, TIME_ZONE_KEY};
 use raftbank_node::{Node, log_record};
 use raftbank_query::listing::{self, NameOrder};
 use raftbank_query::{Error, Source};
@@ -266,11 +266,9 @@ impl Workers {
                 Listing::Past { at, is_stream } => {
                     raftbank_query::accounts_at(&view(reader, height)?, &snapshot, at, is_stream, caller)
                 }
-                Listing::Totals { prefix, at: None } => {
-                    Ok(NodeReply::Totals { height, totals: snapshot.totals(&Prefix::parse(&prefix)?).encode() })
-                }
+                Listing::Totals { prefix, at: None } => listing::totals_under(&snapshot, &prefix),
                 Listing::Totals { prefix, at: Some(at) } => {
-                    raftbank_query::totals_at(&view(reader, height)?, &snapshot, &Prefix::parse(&prefix)?, at, caller)
+                    raftbank_query::totals_at(&view(reader, height)?, &snapshot, &prefix, at, caller)
                 }
             }
         });

@@ -7,6 +7,7 @@ use super::{
     writer::{Limits, SledStore},
 };
 use raftbank_log::{Opened, StoreError};
+use raftbank_os::file::{scratch_dir, scratch_id, scratch_prefix};
 use std::{
     fs::{self, File, Permissions},
     io::{self, ErrorKind},
@@ -46,10 +47,11 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
 
 /// [`copied`] for a directory that the caller has locked.
 pub(super) fn of_locked(original: &Layout) -> Result<TempDir, StoreError> {
-    let parent = raftbank_os::file::scratch_dir();
+    let parent = scratch_dir();
+    let prefix = scratch_prefix(scratch_id());
     let mut builder = tempfile::Builder::new();
     // The ledger is confidential.
-    builder.prefix("raftbank-verify-").permissions(Permissions::from_mode(0o700));
+    builder.prefix(&prefix).permissions(Permissions::from_mode(0o700));
     let copy = builder.tempdir_in(&parent).map_err(|error| {
         StoreError::io(
             "creating a temporary directory (set TMPDIR to use another location) in",
