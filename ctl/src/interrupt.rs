@@ -4,7 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::{flag, low_level};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -20,7 +20,7 @@ pub struct StopSignals {
 impl StopSignals {
     pub fn listen() -> Result<Self, Failure> {
         let listen = |kind| signal(kind).map_err(|error| Failure::internal(format!("cannot handle signals: {error}")));
-        let hangup = if raftbank_os::terminal::ignores_hangup() { None } else { Some(listen(SignalKind::hangup())?) };
+        let hangup = if raftbank_os::terminal::ignores(SIGHUP) { None } else { Some(listen(SignalKind::hangup())?) };
         Ok(Self { terminate: listen(SignalKind::terminate())?, hangup })
     }
 

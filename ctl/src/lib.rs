@@ -12,6 +12,7 @@ mod files;
 mod interrupt;
 mod local;
 mod membership;
+mod moment;
 mod output;
 mod payment_file;
 mod prompt;
@@ -20,9 +21,9 @@ mod properties;
 mod shell;
 mod submit;
 mod survey;
-mod typed;
 
 use std::ffi::OsString;
+use std::io::{IsTerminal, stdout};
 
 use clap::error::ErrorKind;
 
@@ -62,9 +63,6 @@ pub fn run() -> u8 {
     let done = runtime.block_on(async {
         // Beside a development cluster, a write may be about to reach the installed ledger by mistake.
         cli::two_ledgers::confirm(&args).await?;
-        if args.question.is_some_and(|question| prompt::is_declined(question, false)) {
-            return Err(prompt::cancelled());
-        }
         let mut context = Context::new(args.options.with_node_selected(&[]).await?);
         match args.command {
             BankCommand::Shell => shell::run(&mut context).await,
@@ -85,7 +83,12 @@ pub fn run() -> u8 {
 /// Prints a clap error, as JSON if that was requested, and returns the exit code.
 fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
-        output::written(error.print());
+        // Only clap knows when to use colours, but it cannot wait for a non-blocking pipe.
+        if stdout().is_terminal() {
+            output::written(error.print());
+        } else {
+            output::bytes(error.to_string().as_bytes());
+        }
         return 0;
     }
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();

@@ -8,7 +8,6 @@ use super::{Args, BankCommand};
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
 use crate::local::sockets;
-use crate::output::note;
 use crate::prompt;
 
 /// The commands that change something. The shell is among them, because it cannot ask once its commands overlap.
@@ -53,7 +52,7 @@ pub fn is_write(matches: &ArgMatches) -> bool {
     }
 }
 
-/// Asks on a terminal. A script keeps the released choice, which is the installed ledger, and gets a warning.
+/// Asks before a write that could be meant for either ledger. A script must name one.
 pub async fn confirm(args: &Args) -> Result<(), Failure> {
     let uses_named_relay =
         matches!(args.command, BankCommand::Partition(_) | BankCommand::Link(_)) && args.options.names_relay();
@@ -62,14 +61,11 @@ pub async fn confirm(args: &Args) -> Result<(), Failure> {
     }
     let Some(installed) = sockets::hiding_dev(Path::new("/"), Path::new("")).await else { return Ok(()) };
     let installed = installed.iter().map(|socket| socket.to_string_lossy()).collect::<Vec<_>>().join(":");
-    note(&format!(
-        "warning: this command uses the installed ledger, but a development cluster is\n\
-         running in ./{DEV_DIR} too. To choose one for this shell, run either of:\n  \
-         export BANKCTL_SOCKET=$PWD/{DEV_DIR}\n  \
-         export BANKCTL_SOCKET={installed}"
-    ));
-    let reads_input = matches!(args.command, BankCommand::Shell) || std::env::args_os().any(|word| word == "-");
-    if prompt::is_declined("Go on with the installed ledger?", reads_input) { Err(prompt::cancelled()) } else { Ok(()) }
+    prompt::confirm(
+        &format!("this command would use the installed ledger, but a development cluster runs in ./{DEV_DIR} too"),
+        "Go on with the installed ledger?",
+        &format!("name the ledger with BANKCTL_SOCKET={DEV_DIR} or BANKCTL_SOCKET={installed}"),
+    )
 }
 
 #[cfg(test)]

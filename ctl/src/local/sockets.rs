@@ -51,7 +51,7 @@ pub fn expand(named: Vec<PathBuf>) -> Vec<PathBuf> {
 
 /// Returns the canonical directory of the development cluster that has this socket, if there is such a cluster.
 pub fn dev_dir_of(socket: &Path) -> Option<PathBuf> {
-    let dir = socket.parent()?.canonicalize().ok()?;
+    let dir = raftbank_os::file::parent_dir(socket).canonicalize().ok()?;
     if of_dev(&dir).is_empty() { None } else { Some(dir) }
 }
 

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 pub use self::catch_up::{wait_on_own_node, wait_until_caught_up};
 use self::signatures::has_left;
 pub use self::signatures::{require_signed, wait_until_signed};
-pub use self::slips::{Overrides, confirm_choice};
+pub use self::slips::{Overrides, confirm_choice, confirm_promotion};
 pub use self::view::{checked_seats, known_seats, leader_status, removed_first};
 use crate::failure::Failure;
 use crate::output::note;

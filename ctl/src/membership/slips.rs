@@ -1,12 +1,12 @@
 //! Questions before a change that is allowed, but is probably not what the operator means.
 
 use clap::Args;
+use raftbank_api::MemberPart;
 use raftbank_frontend::replacement::{Seat, overlooked_voters};
 use raftbank_frontend::words::listed;
 use raftbank_ledger::NodeName;
 
 use crate::failure::Failure;
-use crate::output::note;
 use crate::prompt;
 
 /// What the operator has allowed in advance.
@@ -21,18 +21,31 @@ pub struct Overrides {
     pub yes: bool,
 }
 
-/// Asks before a working voter leaves while another voter is down. A script only gets a warning.
+/// Asks before a working voter leaves while another voter is down.
 pub fn confirm_choice(seats: &[Seat], leaving: &NodeName, overrides: Overrides) -> Result<(), Failure> {
     let down = overlooked_voters(seats, leaving.as_str());
-    let (noun, verb) = match down.len() {
-        0 => return Ok(()),
-        1 => ("voter", "does"),
-        _ => ("voters", "do"),
-    };
-    note(&format!("warning: {leaving} works, but the {noun} {} {verb} not", listed(&down)));
-    let is_answered = overrides.yes || overrides.force;
-    if !is_answered && prompt::is_declined(&format!("Take {leaving} out of the cluster anyway?"), false) {
-        return Err(prompt::cancelled());
+    if down.is_empty() || overrides.yes || overrides.force {
+        return Ok(());
     }
-    Ok(())
+    let doubt = format!("{leaving} works, but {}", do_not(&down));
+    let question = format!("Take {leaving} out of the cluster anyway?");
+    prompt::confirm(&doubt, &question, &format!("if you do mean {leaving}, add --yes"))
+}
+
+/// Asks before a learner joins voters of which one is down. That raises the quorum, whereas a replacement does not.
+pub fn confirm_promotion(seats: &[Seat], learner: &NodeName) -> Result<(), Failure> {
+    let is_learner = seats.iter().any(|seat| seat.name == learner.as_str() && seat.part == MemberPart::Learner);
+    let down = seats.iter().filter(|seat| seat.part == MemberPart::Voter && !seat.is_working);
+    let down: Vec<&str> = down.map(|seat| seat.name.as_str()).collect();
+    if !is_learner || down.is_empty() {
+        return Ok(());
+    }
+    let replace = format!("bankctl member replace {} {learner}", down[0]);
+    let doubt = format!("{} work, and this command replaces no voter. `{replace}` does", do_not(&down));
+    prompt::confirm(&doubt, &format!("Promote {learner} anyway?"), "for an additional voter, add --yes")
+}
+
+fn do_not(voters: &[&str]) -> String {
+    let (noun, verb) = if voters.len() == 1 { ("voter", "does") } else { ("voters", "do") };
+    format!("the {noun} {} {verb} not", listed(voters))
 }

@@ -20,6 +20,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use raftbank_api::Level;
 use raftbank_client::text::{visible, visible_json};
 use raftbank_codec::excerpt;
+use raftbank_os::stream::Blocking;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -61,12 +62,9 @@ pub enum Printed {
     Id(String),
 }
 
-/// Runs `work`, and returns its output instead of printing it.
-pub async fn capture(work: impl Future<Output = ()>) -> Vec<Printed> {
-    let work = async {
-        work.await;
-        CAPTURED.with(RefCell::take)
-    };
+/// Runs `work`, and returns its result, and its output instead of printing it.
+pub async fn capture<T>(work: impl Future<Output = T>) -> (T, Vec<Printed>) {
+    let work = async { (work.await, CAPTURED.with(RefCell::take)) };
     CAPTURED.scope(RefCell::default(), work).await
 }
 
@@ -275,7 +273,7 @@ pub fn bytes(bytes: &[u8]) {
     if try_capture(|| Printed::Data(bytes.to_vec())) {
         return;
     }
-    let mut out = io::stdout().lock();
+    let mut out = Blocking(io::stdout().lock());
     written(out.write_all(bytes).and_then(|()| out.flush()));
 }
 
@@ -318,7 +316,7 @@ pub fn escaped_note(text: &str) {
 /// Writes the line in one piece. Where both streams go to one log, as from a container, the `ready` of `dev up` could
 /// otherwise land before a note's line break, and whoever waits for that line would miss it.
 fn write_note(text: &str) {
-    let _ = io::stderr().write_all(format!("{text}\n").as_bytes()); // standard error may be closed
+    let _ = Blocking(io::stderr()).write_all(format!("{text}\n").as_bytes()); // standard error may be closed
 }
 
 /// Prints a generated request id on standard error before the request is sent, even if output is captured.

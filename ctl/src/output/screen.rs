@@ -5,6 +5,7 @@
 use std::io::{Write, stdout};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use raftbank_os::stream::Blocking;
 use unicode_width::UnicodeWidthStr;
 
 use super::fit::Window;
@@ -52,7 +53,7 @@ fn drawn() -> MutexGuard<'static, Drawn> {
 }
 
 fn write(codes: &str) {
-    let mut out = stdout().lock();
+    let mut out = Blocking(stdout().lock());
     // If the terminal is gone, the editor reports it.
     let _ = out.write_all(codes.as_bytes()).and_then(|()| out.flush());
 }

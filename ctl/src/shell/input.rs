@@ -1,9 +1,10 @@
 //! The shell's input, from a terminal or a pipe.
 
-use std::io::{BufRead, IsTerminal, Read, stdin, stdout};
+use std::io::{BufRead, BufReader, IsTerminal, Read, stdin, stdout};
 use std::sync::mpsc as std_mpsc;
 use std::thread;
 
+use raftbank_os::stream::Blocking;
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{ColorMode, Config, Editor};
@@ -86,7 +87,7 @@ fn type_lines(editor: &mut Editor<Completion, DefaultHistory>, prompts: &std_mps
 }
 
 fn read_lines(prompts: &std_mpsc::Receiver<String>, lines: &Lines) {
-    let mut input = stdin().lock();
+    let mut input = BufReader::new(Blocking(stdin()));
     for _ in prompts {
         let mut text = Vec::new();
         let line = match input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut text) {

@@ -31,6 +31,7 @@ transfer TO N     pay another account
 deposit N         (also: credit N); add a description with --memo TEXT
 withdraw N        (also: debit N)
 exit              quit (or Ctrl-D)
+# TEXT            a comment, also after a command
 bankctl's own commands also work: open, annotate, balance, accounts, transfer, draw, sweep, hold, holds, capture,
 adjust, void, linked, put, get, show, history, statement, search, transaction, refund, freeze, unfreeze, period,
 receipt, status, block, blocks, verify, partition, link
@@ -43,9 +44,20 @@ Commands are pipelined: you can enter the next before the previous one completes
 /// The most commands in flight. At the limit, no further line is read.
 const IN_FLIGHT_MAX: usize = 32;
 
-/// Runs until the input ends. A failed command does not end the shell.
+/// The kinds of failure, the worst first. After the first three, a payment may have committed unseen.
+const WORST_FIRST: [FailKind; 6] = [
+    FailKind::Corruption,
+    FailKind::Internal,
+    FailKind::Unknown,
+    FailKind::NotExecuted,
+    FailKind::Refused,
+    FailKind::Usage,
+];
+
+/// Runs until the input ends. A failed command does not end the shell, but a script gets the worst failure's exit code.
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
-    let mut shell = Shell { account: None, in_flight: VecDeque::new(), just_started: false, input: Input::open()? };
+    let input = Input::open()?;
+    let mut shell = Shell { account: None, in_flight: VecDeque::new(), just_started: false, worst: None, input };
     files::reserve_stdin();
     if shell.input.is_interactive() {
         note("raftbank shell; type help for commands, exit to quit");
@@ -57,7 +69,11 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let ended = loop {
         match shell.next(context).await {
             // Stop once standard output is closed: the outcomes of further payments would be lost.
-            _ if reader_has_gone() => break Ok(()),
+            Some(_) if reader_has_gone() => {
+                note("error: standard output is closed, so the remaining commands were not executed");
+                shell.record(Some(FailKind::NotExecuted));
+                break Ok(());
+            }
             Some(Ok(text)) => {
                 let goes_on = shell.execute(context, &text).await;
                 if !goes_on {
@@ -70,7 +86,12 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         }
     };
     shell.wait_for(context, |_| true).await;
-    ended
+    ended?;
+    match shell.worst {
+        // A person has seen each error.
+        Some(kind) if !shell.input.is_interactive() => Err(Failure::printed(kind)),
+        _ => Ok(()),
+    }
 }
 
 struct Shell {
@@ -79,16 +100,20 @@ struct Shell {
     in_flight: VecDeque<InFlight>,
     /// The last of them was entered just now.
     just_started: bool,
+    /// The worst failure so far.
+    worst: Option<FailKind>,
     input: Input,
 }
+
+/// The kind of a command's failure, if it has failed, and its output.
+type Finished = (Option<FailKind>, Vec<Printed>);
 
 /// A command in flight.
 struct InFlight {
     /// The line as entered.
     text: String,
     effect: CommandEffect,
-    /// Resolves to the command's output.
-    task: JoinHandle<Vec<Printed>>,
+    task: JoinHandle<Finished>,
     /// Other commands were in flight too, so its output is labelled with its text.
     is_labelled: bool,
 }
@@ -156,7 +181,7 @@ impl Shell {
         loop {
             tokio::select! {
                 biased;
-                printed = oldest_output(&mut self.in_flight) => self.show(printed, context),
+                finished = oldest_output(&mut self.in_flight) => self.show(finished, context),
                 text = self.input.next(&prompt) => return text,
             }
         }
@@ -164,19 +189,20 @@ impl Shell {
 
     async fn print_all(&mut self, context: &Context) {
         while !self.in_flight.is_empty() {
-            let printed = oldest_output(&mut self.in_flight).await;
-            self.show(printed, context);
+            let finished = oldest_output(&mut self.in_flight).await;
+            self.show(finished, context);
         }
     }
 
     /// Waits for the oldest command, and prints its result.
     async fn print_next(&mut self, context: &Context) {
-        let printed = context.with_spinner(oldest_output(&mut self.in_flight)).await;
-        self.show(printed, context);
+        let finished = context.with_spinner(oldest_output(&mut self.in_flight)).await;
+        self.show(finished, context);
     }
 
     /// Prints the oldest command's output, and removes it.
-    fn show(&mut self, mut printed: Vec<Printed>, context: &Context) {
+    fn show(&mut self, (failed, mut printed): Finished, context: &Context) {
+        self.record(failed);
         let Some(command) = self.in_flight.pop_front() else { return };
         if command.is_labelled && !context.out.is_json() {
             let id = printed.iter().find_map(|printed| match printed {
@@ -205,6 +231,10 @@ impl Shell {
         });
     }
 
+    fn record(&mut self, failed: Option<FailKind>) {
+        self.worst = WORST_FIRST.into_iter().find(|kind| [self.worst, failed].contains(&Some(*kind)));
+    }
+
     /// Waits until no command in flight matches the predicate.
     async fn wait_for(&mut self, context: &Context, predicate: impl Fn(&CommandEffect) -> bool) {
         while self.in_flight.iter().any(|command| predicate(&command.effect)) {
@@ -213,7 +243,12 @@ impl Shell {
     }
 
     /// Starts a command. Its output is buffered, and printed in order.
-    fn begin(&mut self, text: &str, effect: CommandEffect, work: impl Future<Output = ()> + Send + 'static) {
+    fn begin(
+        &mut self,
+        text: &str,
+        effect: CommandEffect,
+        work: impl Future<Output = Option<FailKind>> + Send + 'static,
+    ) {
         self.just_started = true;
         let is_labelled = !self.in_flight.is_empty();
         for command in &mut self.in_flight {
@@ -229,17 +264,20 @@ impl Shell {
 
     /// Reports an invalid line, in order with the other results.
     fn reject(&mut self, text: &str, out: Out, failure: Failure) {
-        self.begin(text, CommandEffect::Local, async move { out.failure(&failure) });
+        self.begin(text, CommandEffect::Local, async move { report(out, Err(failure)) });
     }
 
     /// Executes one line. Returns false to exit.
     async fn execute(&mut self, context: &Context, text: &str) -> bool {
         let out = context.out;
-        let Args { options, command, question, .. } = match self.read(text) {
+        let Args { options, command, .. } = match self.read(text) {
             Ok(ParsedLine::Empty) => return true,
             Ok(ParsedLine::Exit) => return false,
             Ok(ParsedLine::Help) => {
-                self.begin(text, CommandEffect::Local, async { line(HELP) });
+                self.begin(text, CommandEffect::Local, async {
+                    line(HELP);
+                    None
+                });
                 return true;
             }
             Ok(ParsedLine::Command(args)) => *args,
@@ -254,6 +292,7 @@ impl Shell {
                     } else {
                         out.usage(&error);
                     }
+                    error.use_stderr().then_some(FailKind::Usage)
                 });
                 return true;
             }
@@ -267,19 +306,11 @@ impl Shell {
         };
         let Some(effect) = CommandEffect::of(&command) else {
             self.wait_for(&context, |_| true).await;
-            if question.is_some_and(|question| crate::prompt::is_declined(question, false)) {
-                out.failure(&crate::prompt::cancelled());
-            } else if let Err(failure) = cli::dispatch(&mut context, command).await {
-                out.failure(&failure);
-            }
+            self.record(report(out, cli::dispatch(&mut context, command).await));
             return true;
         };
         self.wait_for(&context, |before| !effect.may_overlap(before)).await;
-        self.begin(text, effect, async move {
-            if let Err(failure) = cli::dispatch(&mut context, command).await {
-                out.failure(&failure);
-            }
-        });
+        self.begin(text, effect, async move { report(out, cli::dispatch(&mut context, command).await) });
         true
     }
 
@@ -376,8 +407,15 @@ enum LineError {
     Arguments(clap::Error),
 }
 
+/// Prints a command's failure, and returns its kind.
+fn report(out: Out, result: Result<(), Failure>) -> Option<FailKind> {
+    let failure = result.err()?;
+    out.failure(&failure);
+    Some(failure.kind)
+}
+
 /// Waits for the output of the oldest command. Never resolves if there is none.
-async fn oldest_output(in_flight: &mut VecDeque<InFlight>) -> Vec<Printed> {
+async fn oldest_output(in_flight: &mut VecDeque<InFlight>) -> Finished {
     match in_flight.front_mut() {
         Some(command) => (&mut command.task).await.unwrap_or_else(|error| resume_unwind(error.into_panic())),
         None => std::future::pending().await,
@@ -386,7 +424,8 @@ async fn oldest_output(in_flight: &mut VecDeque<InFlight>) -> Vec<Printed> {
 
 /// Splits a line at whitespace outside quotes, or parses it as a JSON array of arbitrary words.
 ///
-/// Deliberately not POSIX rules: existing scripts rely on `\` and `#` being ordinary characters, as in `--memo #17`.
+/// These are not POSIX rules. `\` is an ordinary character, and after a command, `#` begins a comment only if a space
+/// follows it, so that `--memo #17` works.
 pub fn split(text: &str) -> Result<Vec<String>, String> {
     if text.trim_start().starts_with('[') {
         return serde_json::from_str(text)
@@ -396,10 +435,12 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
     let mut word = String::new();
     let mut quote = None;
     let mut started = false;
-    for c in text.chars() {
+    for (at, c) in text.char_indices() {
+        let is_between_words = !started && word.is_empty();
         match quote {
             Some(end) if c == end => quote = None,
             Some(_) => word.push(c),
+            None if c == '#' && is_between_words && (words.is_empty() || text[at..].starts_with("# ")) => break,
             None if c == '"' || c == '\'' => {
                 quote = Some(c);
                 started = true;
@@ -466,8 +507,11 @@ mod tests {
             Ok(["transfer", "a", "b", "1", "--memo", "two words"].map(str::to_owned).to_vec())
         );
         assert_eq!(split("  put k \"\" "), Ok(["put", "k", ""].map(str::to_owned).to_vec()));
-        assert_eq!(split(r#"#17 a\b "c\""#), Ok(["#17", r"a\b", r"c\"].map(str::to_owned).to_vec()));
-        assert_eq!(split(""), Ok(Vec::new()));
+        assert_eq!(split(r#"a\b #17 "c\""#), Ok([r"a\b", "#17", r"c\"].map(str::to_owned).to_vec()));
+        for nothing in ["", "#", "  #it's a comment", "#!/usr/bin/bankctl shell"] {
+            assert_eq!(split(nothing), Ok(Vec::new()));
+        }
+        assert_eq!(split("put a# '# b' # c's"), Ok(["put", "a#", "# b"].map(str::to_owned).to_vec()));
         assert!(split("put k 'open").is_err());
     }
 }

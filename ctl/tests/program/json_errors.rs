@@ -88,7 +88,7 @@ fn bench_warns_of_an_unoptimised_build_on_standard_error_only() {
 fn shell_errors_are_json() {
     let output =
         bankctl(&["-o", "jsonl", "shell"], "no-such-verb\nquery\ntransfer a\nput k 'open\ndemo\nuse a b\nopen a b c\n");
-    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(output.status.code(), Some(2));
     assert_eq!(codes(&output), ["usage"; 7], "{output:?}");
 }
 

@@ -25,7 +25,7 @@ fn bankctl(words: &[&str], input: &str) -> Output {
 #[test]
 fn shell_continues_after_an_overlong_line() {
     let output = bankctl(&["shell"], &format!("\u{feff}use a\n{}\nhelp\n", "x".repeat(1_100_000)));
-    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(output.status.code(), Some(2));
     let errors = String::from_utf8(output.stderr).unwrap();
     assert!(errors.contains("the line exceeds 1048576 bytes"), "{errors}");
     assert_eq!(errors.matches("error:").count(), 1, "{errors}");

@@ -52,6 +52,9 @@ fn bankctl(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Command {
         command.arg("--socket").arg(cluster.socket(*node));
     }
     command.args(["-o", "json"]).args(arguments.split_whitespace()).stdin(Stdio::null());
+    if arguments.split_whitespace().any(|word| word == "bench") {
+        command.arg("--yes");
+    }
     command
 }
 

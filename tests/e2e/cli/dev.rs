@@ -115,21 +115,45 @@ fn dev_cluster_starts_restarts_crashed_processes_and_resumes() {
 }
 
 #[test]
-fn dev_command_warns_if_another_cluster_is_selected() {
+fn dev_command_acts_on_the_selected_cluster() {
     let here = tempfile::tempdir().unwrap();
-    let up = DevUp::start(&here.path().join("raftbank-dev"), &["--no-http", "-n", "1"]).unwrap();
-    let elsewhere = tempfile::tempdir().unwrap();
-    let start_n1 = |working_dir: &Path, arguments: &[&str]| {
+    let flags = ["--no-http", "-n", "1", "--relays", "1"];
+    let default = DevUp::start(&here.path().join("raftbank-dev"), &flags).unwrap();
+    let other = DevUp::start(&here.path().join("other"), &flags).unwrap();
+    let run = |selected: &str, line: &str| {
         let mut command = Command::new(program("bankctl").unwrap());
-        command.args(["dev", "start", "n1"]).args(arguments).current_dir(working_dir).env("BANKCTL_SOCKET", &up.dir);
-        String::from_utf8(command.output().unwrap().stderr).unwrap()
+        command.args(line.split(' ')).current_dir(here.path()).env("BANKCTL_SOCKET", selected);
+        command.output().unwrap().status.code()
     };
-    let advice = format!("add: --dir {}", up.dir.canonicalize().unwrap().display());
-    let printed = start_n1(elsewhere.path(), &[]);
-    assert!(printed.contains(&advice), "{printed}");
-    for printed in [start_n1(here.path(), &[]), start_n1(elsewhere.path(), &["--dir", up.dir.to_str().unwrap()])] {
-        assert!(!printed.contains("warning"), "{printed}");
-    }
+    assert_eq!(run("installed/n1.sock", "dev kill n1"), Some(2));
+    assert_eq!(run("other", "dev kill n1"), Some(0));
+    eventually("the selected node is down", || pid(&other, 0).is_none());
+    assert!(pid(&default, 0).is_some_and(alive));
+    assert_eq!(run("other/n1.sock", "dev start n1"), Some(0));
+    assert_eq!(run("other", "dev kill n1 --dir raftbank-dev"), Some(0));
+    eventually("--dir has decided", || pid(&default, 0).is_none());
+}
+
+#[test]
+fn dev_up_keeps_an_edit_or_says_why_it_cannot() {
+    let dir = tempfile::tempdir().unwrap();
+    let bank = dir.path().join("bank");
+    let first = DevUp::start(&bank, &["--no-http", "-n", "1"]).unwrap();
+    let ctl = first.ctl("n1");
+    first.stop().unwrap();
+    let config = bank.join("n1.toml");
+    let read = || std::fs::read_to_string(&config).unwrap();
+    std::fs::write(&config, read() + "\n[log]\nlevel = \"debug\"\n").unwrap();
+
+    let second = DevUp::start(&bank, &["--no-http"]).unwrap();
+    json(&ctl, &["open", "alice"]);
+    second.stop().unwrap();
+    assert!(std::fs::read_to_string(bank.join("logs/n1.log")).unwrap().contains("DEBUG"), "{}", read());
+
+    std::fs::write(&config, read().replace("n1.sock", "mine.sock")).unwrap();
+    let (exit_code, refusal) = ctl.object(&["dev", "init", "--dir", "."]).unwrap();
+    assert!(exit_code == 2 && refusal.to_string().contains("node.socket was edited"), "{refusal}");
+    assert!(read().contains("mine.sock"));
 }
 
 #[test]

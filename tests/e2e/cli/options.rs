@@ -36,26 +36,30 @@ bankctl transfer --batch rows.csv: id-prefix meta dry-run FILE
 *bankctl unfreeze a3: WRITE
 *bankctl period close 2020-01-31: WRITE
 *bankctl period reopen 2020-01-01: WRITE
-*bankctl attest a: WRITE
+*bankctl attest a0: WRITE
 *bankctl put key value: id dry-run
+bankctl asset list: local
 *bankctl asset add GBP --decimals 2: id dry-run
 bankctl balance a0: local at proof
-bankctl balance a0 --local: ~checkpoint
+bankctl balance a0 --local: at ~checkpoint
 bankctl balance a0 --proof: at checkpoint
-bankctl balance a0 --at 1: proof
-bankctl accounts --local: prefix
-bankctl accounts --at 1: prefix
-bankctl totals a: at
-bankctl turnover a: from to group
-bankctl turnover --account a0: from to group
+bankctl balance a0 --at 1: proof local
+bankctl accounts --local: prefix at
+bankctl accounts --at 1: prefix local
+bankctl totals a: at local
+bankctl turnover a: from to group local
+bankctl turnover --account a0: from to group local
 bankctl time-zone UTC: id dry-run
 bankctl get key: local list
 bankctl get --list: local limit
-bankctl history a0: from to limit
-bankctl statement a0: from to limit after
-bankctl find: account amount meta from to
-bankctl export: format account-type from to
-bankctl blocks: from to limit
+bankctl history a0: from to limit local
+bankctl statement a0: from to limit after local
+bankctl find: account amount meta from to local
+bankctl export: format account-type from to local
+bankctl blocks: from to limit local
+bankctl block 1: local
+bankctl holds: local
+bankctl show paid: local
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat rebuild restore from
 bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
@@ -66,7 +70,7 @@ bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force yes expires-in
 bankctl cluster relays 127.0.0.1: force
 bankctl member add n9 KEY: learner force
-bankctl member promote n9:
+bankctl member promote n9: yes
 bankctl member remove n9: force yes
 bankctl member replace n8 n9 KEY: force yes
 bankctl member rekey n9 KEY: force
@@ -84,10 +88,10 @@ bankctl restore copy --config node.toml: to keys from dry-run
 bankctl import chain --config node.toml:
 bankctl keys: history since out
 bankctl keys --history: out
-bankctl checkpoint: min-height
+bankctl checkpoint: min-height local
 bankctl receipt paid: account request-out checkpoint
 bankctl verify-receipt receipt: keys request
-bankctl consistency old: keys
+bankctl consistency old: keys local
 bankctl verify-consistency old proof: keys
 bankctl witness --state state: keys name every out print-key
 bankctl witness --state state --print-key: name ~keys ~every ~out
@@ -127,15 +131,15 @@ raftbank-relayd --check-config:
 raftbank-relayd --new-secret:
 raftbank-httpd: check-config
 raftbank-httpd submission-key:
-raftbank-httpd token add till --role pay: account payee up-to ids expires local
+raftbank-httpd token add till --role pay: account payee up-to ids expires allow local
 raftbank-httpd token renew till: end-old expires
 raftbank-httpd token renew till --end-old:
 raftbank-httpd token revoke till: local
-raftbank-httpd token list: ~check-config
+raftbank-httpd token list: local ~check-config
 ";
 
 /// How a payment file is read. The tests of payment files try these.
-const FILE: &str = "from columns delimiter decimal-mark date-order encoding skip-lines no-quotes allow";
+const FILE: &str = "from columns delimiter decimal-mark date-order encoding skip-lines no-quotes allow ignore-column";
 
 struct Use {
     words: Vec<&'static str>,
@@ -376,7 +380,7 @@ async fn no_output_replaces_a_file_of_another_kind() {
     ] {
         assert_eq!(ctl.fails(2, &line.split(' ').collect::<Vec<_>>()).unwrap(), "bad_argument", "{line}");
     }
-    assert_eq!(ctl.fails(2, &["dev", "add", "genesis"]).unwrap(), "bad_name");
+    assert_eq!(ctl.fails(2, &["dev", "add", "genesis", "--dir", "."]).unwrap(), "bad_name");
     ctl.text(&["keys", "--since", "keys", "--out", "keys"]).unwrap();
     ctl.text(&["verify-receipt", "note", "--keys", "keys"]).unwrap();
 }

@@ -20,7 +20,7 @@ fn bankctl(dir: &Path, line: &str) -> Command {
 }
 
 #[test]
-fn write_says_which_ledger_it_would_use() {
+fn write_needs_an_answer_or_a_named_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     if !bankctl(dir, "version").output().is_ok_and(|output| output.status.success()) {
@@ -28,18 +28,20 @@ fn write_says_which_ledger_it_would_use() {
     }
     let options = ["-n", "1", "--relays", "1", "--no-http"];
     let installed = DevUp::start(&dir.join("installed"), &options).unwrap();
-    let warning = |line: &str| {
+    let succeeds = |line: &str| {
         let output = bankctl(dir, line).output().unwrap();
         assert!(output.status.success(), "{output:?}");
-        String::from_utf8_lossy(&output.stderr).contains("export BANKCTL_SOCKET=$PWD/raftbank-dev")
     };
-    assert!(!warning("open alone"));
+    succeeds("open alone");
 
     let dev = DevUp::start(&dir.join("raftbank-dev"), &options).unwrap();
-    assert!(warning("open script"));
-    installed.ctl("n1").json(&["balance", "script"]).unwrap();
-    assert!(!warning("balance script"));
-    assert!(!warning("--socket raftbank-dev open chosen"));
+    let refused = bankctl(dir, "open script").output().unwrap();
+    assert_eq!(refused.status.code(), Some(4), "{refused:?}");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("BANKCTL_SOCKET=raftbank-dev or"), "{refused:?}");
+    installed.ctl("n1").fails(3, &["balance", "script"]).unwrap();
+    succeeds("balance alone");
+    succeeds("--socket /run/raftbank/raftbankd.sock open script");
+    succeeds("--socket raftbank-dev open chosen");
     dev.ctl("n1").json(&["balance", "chosen"]).unwrap();
 
     for (answer, exit_code) in [("\r", 4), ("y\r", 0)] {

@@ -134,7 +134,7 @@ async fn recreated_voter_does_not_elect_a_member_that_never_met_it() {
     cluster.stop_node(1).await.unwrap();
     cluster.leader().await.unwrap();
     let n4 = cluster.add_member(0).await.unwrap();
-    eventually("the removal of n3", || n1.text(&["member", "remove", "n3"]).is_ok());
+    eventually("the removal of n3", || n1.text(&["member", "remove", "n3", "--yes"]).is_ok());
     cluster.retire(2).unwrap();
     cluster.stop_node(n4).await.unwrap();
     cluster.start_node(1).unwrap();

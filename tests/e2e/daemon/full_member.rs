@@ -41,7 +41,7 @@ async fn nothing_relies_on_a_voter_with_a_full_disk_until_space_is_freed() {
     let ctl = cluster.ctl(1);
     disk.fill("ballast");
     // At once, so that only the leader's probe can have found it.
-    let (exit_code, refusal) = cluster.ctl(0).object(&["member", "remove", "n2"]).unwrap();
+    let (exit_code, refusal) = cluster.ctl(0).object(&["member", "remove", "n2", "--yes"]).unwrap();
     assert_eq!(exit_code, 3, "{refusal}");
     assert!(refusal.to_string().contains("n3 is out of disk space"), "{refusal}");
     assert_eq!(ctl.fails(3, &["lead", "n3"]).unwrap(), "member_behind");

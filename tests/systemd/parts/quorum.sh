@@ -21,7 +21,7 @@ recover_is_refused() {
   output=$(as_root "$1" "bankctl -o json cluster recover $3" 2>/dev/null)
   [[ $output == *"\"code\":\"$2\""* ]] || { echo "$output"; return 1; }
   diff <(echo "$before") <(lasting_files "$1") &&
-    python3 -c 'import json, sys; print(json.load(sys.stdin)["next"][0])' <<<"$output"
+    python3 -c 'import json, sys; o = json.load(sys.stdin); print(o.get("next", [o["error"]["message"]])[0])' <<<"$output"
 }
 # advises TEXT CMD...
 advises() { "${@:2}" | grep -F -- "$1"; }

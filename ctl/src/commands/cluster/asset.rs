@@ -8,6 +8,7 @@ use crate::args::{DateArg, DryRunArg, IdArg, MetaArg, WriteArgs, number};
 use crate::caveats;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::moment::LocalArg;
 use crate::output::table;
 use crate::submit;
 
@@ -29,7 +30,10 @@ pub struct AssetArgs {
 #[derive(Clone, Debug, Subcommand)]
 pub enum AssetAction {
     /// List all assets
-    List,
+    List {
+        #[command(flatten)]
+        local: LocalArg,
+    },
     /// Add an asset
     Add {
         /// Asset code: 2 to 15 characters from A-Z and 0-9, starting with a letter.
@@ -45,8 +49,8 @@ pub enum AssetAction {
 }
 
 pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> {
-    match args.action.unwrap_or(AssetAction::List) {
-        AssetAction::List => list(context).await,
+    match args.action.unwrap_or(AssetAction::List { local: LocalArg::default() }) {
+        AssetAction::List { local } => list(context, local).await,
         AssetAction::Add { code, decimals, id, dry_run } => {
             let asset = Asset::new(&code, decimals).map_err(|error| Failure::usage("bad_asset", error.to_string()))?;
             let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
@@ -57,9 +61,11 @@ pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> 
     }
 }
 
-async fn list(context: &Context) -> Result<(), Failure> {
+async fn list(context: &Context, local: LocalArg) -> Result<(), Failure> {
+    let hint = "bankctl asset list --local reads this node's possibly stale state";
+    let context = context.caught_up(None, local).await.map_err(|failure| failure.then(hint))?;
     // The same request can also look up the assets of given accounts, which are not needed here.
-    let (context, (assets, _of_accounts)) = context.look_up(context.node.assets(&[])).await?;
+    let (assets, _of_accounts) = context.node.assets(&[]).await?;
     context.out.result(AssetsBody::from(&assets), || {
         if assets.iter().next().is_none() {
             return "this ledger has no assets; amounts are whole units".to_owned();

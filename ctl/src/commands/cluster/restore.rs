@@ -41,10 +41,10 @@ pub struct RestoreArgs {
 /// How much of a backup is restored, who must vouch for it, and which files save work.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Source {
-    /// Restore only up to this block height or time, and list the requests that are dropped. A time, such as 09:28 or
+    /// Restore only up to this height (block:120) or time, and list the requests that are dropped. A time, such as 09:28 or
     /// "yesterday 23:50", is local unless it names a zone, as in "2026-11-30 18:00 UTC". A date means the end of that UTC
     /// day; value dates play no part.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::restore_point)]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::moment::restore_point)]
     to: Option<When>,
     /// Restore only if these keys vouch for the backup.
     #[arg(long, value_name = "FILE")]
@@ -81,7 +81,7 @@ impl Source {
         let paths: String =
             options.iter().filter_map(|(name, path)| Some(format!(" {name} {}", shell_path(path.as_ref()?)))).collect();
         Ok(match self.to.map(|to| when::in_blocks(to, false)).transpose()? {
-            Some(When::Height(height)) => format!("{paths} --to {height}"),
+            Some(When::Height(height)) => format!("{paths} --to block:{height}"),
             Some(When::Time(time_ms)) => format!("{paths} --to {}", when::utc(time_ms)),
             Some(When::Day(_)) => unreachable!("a day was turned into a time"),
             None => paths,

@@ -137,7 +137,8 @@ async fn healthy_voter_stays_while_one_of_five_is_dead_and_one_is_hung() {
     cluster.kill_node((leader + 1) % 5).unwrap();
     let _disk = hung_disk::hang(cluster.pid((leader + 2) % 5).unwrap()).unwrap();
     let through_follower = cluster.ctl((leader + 4) % 5);
-    assert_eq!(through_follower.fails(3, &["member", "remove", &name((leader + 3) % 5)]).unwrap(), "no_majority_left");
+    let remove = ["member", "remove", &name((leader + 3) % 5), "--yes"];
+    assert_eq!(through_follower.fails(3, &remove).unwrap(), "no_majority_left");
     ctl.json(&["deposit", "a0", "1"]).unwrap();
 }
 
@@ -203,7 +204,7 @@ async fn replacement_by_a_new_member_is_finished_after_that_member_has_become_a_
 }
 
 #[tokio::test]
-async fn slip_of_the_name_is_questioned_on_a_terminal_and_warned_of_in_a_script() {
+async fn slip_of_the_name_is_questioned_on_a_terminal_and_refused_in_a_script() {
     let (mut cluster, leader, standby) = with_standby(3).await;
     let ctl = cluster.ctl(leader);
     let healthy = name((leader + 1) % 3);
@@ -218,13 +219,16 @@ async fn slip_of_the_name_is_questioned_on_a_terminal_and_warned_of_in_a_script(
         terminal.expect("[y/N]").unwrap();
         terminal.press("\n").unwrap();
         assert_eq!(terminal.finish().unwrap().0, Some(4), "{words:?}");
+        let (exit_code, refusal) = ctl.object(words).unwrap();
+        let message = refusal["error"]["message"].as_str().unwrap();
+        assert!(exit_code == 4 && message.starts_with(&warning) && message.ends_with("--yes"), "{refusal}");
     }
+    assert_eq!(ctl.fails(4, &["member", "promote", &name(standby)]).unwrap(), "not_confirmed");
+    assert_eq!(voters(&ctl).len(), 3);
     assert_eq!(ctl.json(&["member"]).unwrap()["members"].as_array().unwrap().len(), 4);
 
     let confirmed = Terminal::start(&ctl.command(&["member", "remove", &healthy, "--yes"]).unwrap()).unwrap();
     assert_eq!(confirmed.finish().unwrap().0, Some(3), "--yes does not skip the leader's checks");
-    let output = ctl.run(&replace).unwrap();
-    assert!(output.status.success(), "{output:?}");
-    assert!(String::from_utf8_lossy(&output.stderr).contains(&warning), "{output:?}");
+    ctl.text(&[&replace[..], &["--yes"]].concat()).unwrap();
     assert_eq!(changes(&ctl), ["members-promote-"]);
 }

@@ -41,7 +41,7 @@ async fn remove_and_obey(mut plan: Plan, is_leader: bool) {
     let removed = if is_leader { leader } else { follower };
     let remaining = if is_leader { follower } else { leader };
     cluster.ctl(remaining).save("keys.txt", &["keys"]).unwrap();
-    let remove = ["member", "remove", &name(removed)];
+    let remove = ["member", "remove", &name(removed), "--yes"];
     assert!(cluster.ctl(removed).text(&remove).unwrap().contains("stop it"));
     cluster.retire(removed).unwrap();
     until("the signatures", async || cluster.status(remaining).await.filter(|status| !status.change_under_way)).await;

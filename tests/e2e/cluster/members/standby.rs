@@ -51,8 +51,8 @@ fn learner_replaces_a_dead_voter(engine: &str) {
     assert_eq!(ctl.fails(3, &["member", "replace", "n3", "r2"]).unwrap(), "unknown_member", "n3 has its successor");
     assert_eq!(ctl.fails(3, &["member", "replace", "n2", "n4"]).unwrap(), "votes_already", "n4 is no standby now");
     assert_eq!(roles(&ctl), "n1 voter, n2 voter, n4 voter, r2 learner");
-    let rebuilt = ctl.run(&["cluster", "add", "r2=127.0.0.1"]).unwrap();
-    assert!(String::from_utf8_lossy(&rebuilt.stderr).contains("r2 was a learner"), "{rebuilt:?}");
+    assert_eq!(ctl.fails(2, &["cluster", "add", "r2=127.0.0.1"]).unwrap(), "bad_argument", "r2 would get a vote");
+    ctl.text(&["cluster", "add", "r2=127.0.0.1", "--learner"]).unwrap();
     // Scripts for 0.7.0 replace a member that is already gone.
     ctl.text(&["member", "replace", "n3", "n9", &members::public(7).to_string()]).unwrap();
     ctl.text(&["cluster", "replace", "r1", "r1=127.0.0.1"]).unwrap();

@@ -204,6 +204,13 @@ impl<'a> Addition<'a> {
     ) -> Result<Self, Failure> {
         let status = membership::leader_status(node).await?;
         let mut addition = Self { node, args, key, votes: purpose.votes(&status), predecessor: None, status };
+        let name = &args.member.name;
+        let is_learner = membership::member(&addition.status, name).is_some_and(|old| old.part == MemberPart::Learner);
+        if is_learner && matches!(purpose, Purpose::Add { is_learner: false }) {
+            let message =
+                format!("{name} is a learner, and would become a voter; add --learner, and promote it later if needed");
+            return Err(Failure::usage("bad_argument", message));
+        }
         // Adding a name again already replaces its member.
         if let Purpose::Replace { old, yes } = purpose
             && old != args.member.name
@@ -232,7 +239,7 @@ impl<'a> Addition<'a> {
     }
 
     async fn change_members(&self) -> Result<(), Failure> {
-        let Placement { name, address } = &self.args.member;
+        let name = &self.args.member.name;
         if let Some(Predecessor { name: old, leaves_first: true }) = &self.predecessor {
             membership::refuse_on_own_node(self.node, old).await?;
             membership::remove(self.node, old, None, self.args.force).await?;
@@ -244,13 +251,6 @@ impl<'a> Addition<'a> {
             _ => None,
         };
         membership::add(self.node, name, self.key, self.votes, marker, self.args.force).await?;
-        let was_learner = membership::member(&self.status, name).is_some_and(|old| old.part == MemberPart::Learner);
-        if self.votes && was_learner {
-            note(&format!(
-                "warning: {name} was a learner, and will become a voter. To keep a learner, delete its bundle and run: \
-                 bankctl cluster add {name}={address} --learner"
-            ));
-        }
         Ok(())
     }
 

@@ -2,7 +2,6 @@
 //! has committed since.
 
 mod branch;
-mod node_blocks;
 mod one_sided;
 mod side;
 mod suspect;

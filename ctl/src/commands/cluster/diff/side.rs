@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 
-use super::node_blocks::NodeBlocks;
+use crate::commands::history::node_blocks::NodeBlocks;
 use crate::failure::Failure;
 use crate::local::command::binary;
 
@@ -62,7 +62,7 @@ impl Side {
             let advice = "stop that node, and compare its data directory (runbook.md, Forked ledger)";
             return Err(Failure::new(FailKind::NotExecuted, "forked", message).hint(advice));
         }
-        let blocks = Box::new(NodeBlocks::open(node, status.height).await?);
+        let blocks = Box::new(NodeBlocks::open(node, 0..=status.height).await?);
         Ok(Self {
             blocks: BlockSource::Node(blocks),
             diagnostics: Diagnostics { is_cut_off, ..Diagnostics::default() },

@@ -86,7 +86,7 @@ async fn blocks_of_a_node_resume_after_it_has_dropped_the_stream() {
         }
     });
     let node = raftbank_client::NodeClient::new(socket, std::time::Duration::from_secs(60));
-    let mut blocks = node_blocks::NodeBlocks::open(node, 1).await.unwrap();
+    let mut blocks = crate::commands::history::node_blocks::NodeBlocks::open(node, 0..=1).await.unwrap();
     for expected in chain.into_iter().map(Some).chain([None]) {
         assert_eq!(blocks.next().await.unwrap(), expected);
     }

@@ -89,10 +89,7 @@ fn judge(gateway: &GatewayTokens, members: usize, has_cluster_tokens: bool) -> O
     if gateway.uses_cluster {
         return Some(Finding::note(CHECK, format!("{found}; raftbank-httpd token import moves them to the cluster")));
     }
-    let message = format!(
-        "{found}. A token that you revoke here stays valid at gateways with a copy of the file, and backups do not \
-         include these tokens"
-    );
+    let message = format!("{found}. Other gateways accept them only from a copy of the file, and backups omit them");
     let remedy = "move them to the cluster, after bankctl upgrade finalize: raftbank-httpd token import";
     Some(Finding::warning(CHECK, message, remedy))
 }

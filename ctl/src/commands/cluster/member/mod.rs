@@ -14,8 +14,8 @@ use super::status::add_health;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::membership::{
-    NOT_SIGNED, Overrides, add, change, confirm_choice, key, known_seats, leader_status, member, promote, remove,
-    wait_until_signed,
+    NOT_SIGNED, Overrides, add, change, confirm_choice, confirm_promotion, key, known_seats, leader_status, member,
+    promote, remove, wait_until_signed,
 };
 use crate::output::{note, table};
 
@@ -58,6 +58,9 @@ enum MemberAction {
     Promote {
         /// The learner's name.
         name: String,
+        /// Do not ask before adding a voter while another voter is down.
+        #[arg(long)]
+        yes: bool,
     },
     /// Remove a member
     Remove {
@@ -123,7 +126,7 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
             invite(context, &name).await
         }
         MemberAction::Remove { name: text, overrides } => remove_member(context, &name(&text)?, overrides).await,
-        MemberAction::Promote { name: text } => promote_member(context, &name(&text)?).await,
+        MemberAction::Promote { name: text, yes } => promote_member(context, &name(&text)?, yes).await,
         MemberAction::Replace { old, name: new, key: text, overrides } => {
             let key = text.as_deref().map(key).transpose()?;
             replace::run(context, &name(&old)?, &name(&new)?, key, overrides).await
@@ -151,7 +154,10 @@ async fn remove_member(context: &Context, name: &NodeName, overrides: Overrides)
     Ok(())
 }
 
-async fn promote_member(context: &Context, name: &NodeName) -> Result<(), Failure> {
+async fn promote_member(context: &Context, name: &NodeName, yes: bool) -> Result<(), Failure> {
+    if !yes {
+        confirm_promotion(&known_seats(&context.node).await?, name)?;
+    }
     let is_new_voter = promote(&context.node, name, None).await?;
     if is_new_voter {
         done(context, &format!("{name} is now a voter; {UPDATE_KEYS}"));

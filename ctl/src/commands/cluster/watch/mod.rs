@@ -46,7 +46,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
             Some((at, delivery)) = deliveries.recv() => match delivery {
                 Ok(Some(event)) => {
                     if let Some(gap) = merge.gap_before(&event) {
-                        let command = format!("bankctl blocks --from {} --to {}", gap.start(), gap.end());
+                        let command = format!("bankctl blocks --from block:{} --to block:{}", gap.start(), gap.end());
                         note(&format!("warning: some blocks were missed while reconnecting. To list them: {command}"));
                     }
                     merge.accept(at, event)

@@ -18,7 +18,7 @@ Examples:
   bankctl --socket n1.sock --socket n2.sock bench        clients spread over two nodes
   bankctl -o json bench --yes
 
-Benchmark writes stay in the chain permanently, so prefer a disposable cluster.")]
+Benchmark writes stay in the chain permanently. Except on a development cluster, a script needs --yes.")]
 pub struct BenchArgs {
     /// The workload.
     #[arg(long, value_enum, value_name = "MODE", default_value = "single")]
@@ -58,7 +58,7 @@ pub struct BenchArgs {
     /// How requests are distributed over accounts.
     #[arg(long, value_enum, value_name = "SKEW", default_value = "uniform")]
     pub skew: Skew,
-    /// Skip the confirmation prompt.
+    /// Do not ask before writing to a ledger that is not a development cluster.
     #[arg(long)]
     pub yes: bool,
 }

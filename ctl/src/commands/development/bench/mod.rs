@@ -14,7 +14,6 @@ mod setup;
 mod stats;
 mod workers;
 
-use std::io::{IsTerminal, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,7 +28,9 @@ use self::sampler::Sampler;
 use self::workers::LoadPlan;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::local::sockets::dev_dir_of;
 use crate::output::note;
+use crate::prompt;
 
 /// The exit code reflects the most severe outcome of any request.
 pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> {
@@ -61,7 +62,11 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
         NodeClient::new(socket, plan.timeout).connect().await?;
     }
     note(&announcement(&args, &plan, &run, asset));
-    confirm(&args)?;
+    if !args.yes && !plan.sockets.iter().all(|socket| dev_dir_of(socket).is_some()) {
+        let doubt =
+            "this is not a development cluster, and the benchmark's accounts and money would stay in it for good";
+        prompt::confirm(doubt, "Start the benchmark?", "to proceed, add --yes")?;
+    }
     let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
     let node = context.node.patient();
     tokio::select! {
@@ -75,19 +80,4 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
     let measured = measure::run(&plan, interrupted).await?;
     context.out.result(measured.json(&args, &plan, &run), || measured.text(&args, &plan));
     measured.stats.result()
-}
-
-/// Asks for confirmation, on a terminal only.
-fn confirm(args: &BenchArgs) -> Result<(), Failure> {
-    if args.yes || !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
-        return Ok(());
-    }
-    let mut answer = String::new();
-    let asked =
-        write!(std::io::stderr(), "Start the benchmark? [y/N] ").and_then(|()| std::io::stdin().read_line(&mut answer));
-    if asked.is_ok() && ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()) {
-        return Ok(());
-    }
-    Err(Failure::new(FailKind::NotExecuted, "not_confirmed", "cancelled; nothing was written")
-        .hint("--yes skips this prompt"))
 }

@@ -11,8 +11,10 @@ use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 use super::messages::Pair;
 use super::options::{Accounts, GenesisOptions, Options};
 use crate::args::{asset_definition, duration, number};
+use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
+use crate::local::sockets::dev_dir_of;
 
 /// Limit on `--accounts`.
 const ACCOUNTS_MAX: usize = 1_000;
@@ -52,16 +54,14 @@ Examples:
     /// Stop a running `dev up`, and keep its data
     #[command(after_help = "Example:\n  bankctl dev down")]
     Down {
-        /// The directory of the running `dev up`.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
+        #[command(flatten)]
+        dir: RunningDir,
     },
     /// Exit with 0 if the gateway reaches a leader that has a quorum, and otherwise with 1
     #[command(after_help = "Example:\n  bankctl dev health --timeout 3s")]
     Health {
-        /// The directory of the running `dev up`.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
+        #[command(flatten)]
+        dir: RunningDir,
     },
     /// Add a node and wait until it has caught up
     #[command(after_help = "Example:\n  bankctl dev add n4 --dir bank")]
@@ -74,27 +74,24 @@ Examples:
         /// Start from this copy of one member's ranges/ and index/, instead of executing every block again.
         #[arg(long, value_name = "DIR")]
         from: Option<PathBuf>,
-        /// The directory of the running `dev up`.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
+        #[command(flatten)]
+        dir: RunningDir,
     },
     /// Kill a node with SIGKILL; it stays down until `dev start`
     #[command(after_help = "Example:\n  bankctl dev kill n2 && bankctl dev start n2")]
     Kill {
         /// The node, or `relay`, `relay2`, …, `http`.
         node: String,
-        /// The directory of the running `dev up`.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
+        #[command(flatten)]
+        dir: RunningDir,
     },
     /// Start a node that is down
     #[command(after_help = "Example:\n  bankctl dev start n2 --dir bank")]
     Start {
         /// The node, or `relay`, `relay2`, …, `http`.
         node: String,
-        /// The directory of the running `dev up`.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
+        #[command(flatten)]
+        dir: RunningDir,
     },
     /// Stream the messages between nodes
     #[command(after_help = "\
@@ -114,10 +111,36 @@ Examples:
         /// Exit after this long.
         #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
         for_: Option<Duration>,
-        /// The directory of the running `dev up`.
-        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
-        dir: PathBuf,
+        #[command(flatten)]
+        dir: RunningDir,
     },
+}
+
+/// The flag of the commands that act on a running `dev up`.
+#[derive(Clone, Debug, Args)]
+pub struct RunningDir {
+    /// The directory of the running `dev up`. Default: the cluster that --socket or BANKCTL_SOCKET selects, or else
+    /// ./raftbank-dev.
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+}
+
+impl RunningDir {
+    pub fn resolve(self, context: &Context) -> Result<PathBuf, Failure> {
+        if let Some(dir) = self.dir {
+            return Ok(dir);
+        }
+        let Some(selected) = context.sockets.first() else { return Ok(DEV_DIR.into()) };
+        // The directory of a cluster that has never run has no sockets yet.
+        if selected.extension().is_none_or(|extension| extension != "sock") {
+            return Ok(selected.clone());
+        }
+        dev_dir_of(selected).ok_or_else(|| {
+            let message =
+                format!("{} is selected, but is not in a development cluster; add --dir DIR", selected.display());
+            Failure::usage("no_dev_up", message)
+        })
+    }
 }
 
 /// The flags that `dev up` and `dev init` share.

@@ -5,18 +5,16 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::LEVEL_SETTINGS;
 use serde_json::{Value, json};
 
 use super::layout::{self, HTTP, Layout};
 use super::options::Options;
 use super::port::Port;
-use super::{health, process};
+use super::{config_file, health, process};
 use crate::failure::Failure;
 use crate::local::command::{binary, find_own};
 use crate::local::files::table;
 use crate::local::paths::CONTROL_SOCKET;
-use crate::local::tokens::gateway_tokens;
 use crate::output::note;
 
 const PROGRAM: &str = "raftbank-httpd";
@@ -55,9 +53,6 @@ impl Gateway {
         if !options.is_manual {
             settings["page"]["dev_socket"] = json!(layout.dir.join(CONTROL_SOCKET));
         }
-        if uses_cluster_tokens(layout) {
-            settings["http"]["cluster_tokens"] = json!(true);
-        }
         if !listen.ip().is_loopback() {
             settings["http"]["insecure_plaintext"] = json!(true);
             note(&format!(
@@ -65,7 +60,7 @@ impl Gateway {
                  tests, not for production."
             ));
         }
-        layout::write_toml(&layout.config(HTTP), &settings)?;
+        config_file::update(&layout.config(HTTP), &settings)?;
         let token = prepare_token(&program, layout, secret).await?;
         Ok(Some(Self { program, token, port }))
     }
@@ -96,12 +91,6 @@ pub fn reserve_port(layout: &mut Layout, listen: Option<SocketAddr>) -> Result<P
         };
         Failure::usage(code, format!("cannot listen on {address}: {error}")).hint(hint)
     })
-}
-
-/// A cluster that began below the level of settings keeps its tokens file until its user changes that.
-fn uses_cluster_tokens(layout: &Layout) -> bool {
-    let level = table(&layout.dir.join("genesis.toml")).ok().and_then(|genesis| genesis.get("level")?.as_integer());
-    level >= Some(LEVEL_SETTINGS.into()) || gateway_tokens(&layout.config(HTTP)).is_ok_and(|tokens| tokens.uses_cluster)
 }
 
 /// The previous port, so that open browser tabs keep working. Always loopback: only `--listen` exposes a cluster.

@@ -11,6 +11,7 @@ use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
 use serde_json::{Value, json};
 
+use super::config_file;
 use super::options::Options;
 use super::port::Port;
 use crate::failure::Failure;
@@ -122,7 +123,7 @@ impl Layout {
                 "listen": port.address, "socket": self.socket(name), "secret": secret,
                 "data_dir": self.data_dir(name),
             });
-            write_toml(&self.config(name), &json!({ "relay": relay }))?;
+            config_file::update(&self.config(name), &json!({ "relay": relay }))?;
         }
         // Sized for message delays of up to 5 s each way, so a round trip of up to 10 s.
         let timers = if options.slow {
@@ -138,29 +139,28 @@ impl Layout {
 
     fn write_node_config(&self, id: &str, timers: &Value, is_manual: bool) -> Result<(), Failure> {
         let addresses: Vec<String> = self.ports.iter().map(|port| port.address.to_string()).collect();
-        let node = json!({
-            "id": id, "data_dir": self.data_dir(id), "genesis": self.dir.join("genesis.toml"),
-            "socket": self.socket(id), "key": self.dir.join(format!("{id}.key")),
-        });
         let relay = json!({ "addresses": addresses, "secret": self.dir.join("relay.secret") });
-        let mut config = json!({ "node": node, "relay": relay, "timers": timers });
+        let mut config = json!({ "node": self.node_section(id), "relay": relay, "timers": timers });
         if is_manual {
             config["log"] = json!({ "blocks": true, "dir": self.dir.join("logs").join(id) });
         }
-        write_toml(&self.config(id), &config)
+        config_file::update(&self.config(id), &config)
     }
 
-    /// Writes a new node's configuration, copied from the first node's with its own id and paths.
+    fn node_section(&self, id: &str) -> Value {
+        json!({
+            "id": id, "data_dir": self.data_dir(id), "genesis": self.dir.join("genesis.toml"),
+            "socket": self.socket(id), "key": self.dir.join(format!("{id}.key")),
+        })
+    }
+
+    /// Writes a new node's configuration, with the relays and timers of the first node.
     pub fn add_node_config(&self, id: &str) -> Result<(), Failure> {
         let first =
             local::files::table(&self.config(&self.nodes[0])).map_err(|error| Failure::internal(error.to_string()))?;
-        let strings = |value: Option<&toml::Value>| serde_json::to_value(value).unwrap_or_default();
-        let mut config = strings(Some(&toml::Value::Table(first)));
-        config["node"]["id"] = json!(id);
-        config["node"]["data_dir"] = json!(self.data_dir(id));
-        config["node"]["socket"] = json!(self.socket(id));
-        config["node"]["key"] = json!(self.dir.join(format!("{id}.key")));
-        write_toml(&self.config(id), &config)
+        let timers = first.get("timers").map_or(json!({}), |timers| json!(timers));
+        let config = json!({ "node": self.node_section(id), "relay": first.get("relay"), "timers": timers });
+        config_file::update(&self.config(id), &config)
     }
 
     /// Writes `cluster.json`, privately because it contains the gateway token. A process that is down has a null pid.
@@ -199,11 +199,6 @@ pub fn write_private(path: &Path, text: &str) -> Result<(), Failure> {
 fn replace(path: &Path, text: &str, mode: Option<u32>) -> Result<(), Failure> {
     raftbank_os::write::replace(path, text.as_bytes(), mode, Owner::Writer)
         .map_err(|error| Failure::internal(format!("{}: {error}", path.display())))
-}
-
-pub fn write_toml(path: &Path, value: &Value) -> Result<(), Failure> {
-    let text = toml::to_string(value).map_err(|error| Failure::internal(format!("{}: {error}", path.display())))?;
-    write(path, &text)
 }
 
 /// The members added after genesis, recognized by the join file in their data directory.

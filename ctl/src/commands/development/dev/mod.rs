@@ -3,6 +3,7 @@
 mod add;
 mod args;
 mod cluster;
+mod config_file;
 mod control;
 mod control_server;
 mod down;
@@ -15,7 +16,6 @@ mod layout;
 mod messages;
 mod migrate;
 mod options;
-mod other_cluster;
 mod port;
 mod process;
 mod supervisor;
@@ -41,34 +41,36 @@ use crate::local::sockets;
 use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
-    other_cluster::confirm(context, &action)?;
     match action {
         DevAction::Up { cluster, no_restart, migrate } => {
             up(&cluster.dir, Options { restart: !no_restart, migrate, ..cluster.options()? }).await
         }
         DevAction::Init(cluster) => init::run(context, &cluster.dir, cluster.options()?).await,
-        DevAction::Down { dir } => down::run(&dir).await,
-        DevAction::Health { dir } => health::run(context, &dir).await,
+        DevAction::Down { dir } => down::run(&dir.resolve(context)?).await,
+        DevAction::Health { dir } => health::run(context, &dir.resolve(context)?).await,
         DevAction::Add { node, learner, from, dir } => {
             let from = from.as_deref().map(|from| (from, context.out));
             let new = NewNode { node: &node, votes: !learner, from };
-            add::run(&dir, new, context.by.as_deref(), context.timeout).await
+            add::run(&dir.resolve(context)?, new, context.by.as_deref(), context.timeout).await
         }
         DevAction::Kill { node, dir } => {
-            control::command(&dir, &format!("kill {node}"), context.timeout).await?;
+            control::command(&dir.resolve(context)?, &format!("kill {node}"), context.timeout).await?;
             note(&format!("{node} is down"));
             Ok(())
         }
         DevAction::Start { node, dir } => {
-            control::command(&dir, &format!("start {node}"), context.timeout).await?;
+            control::command(&dir.resolve(context)?, &format!("start {node}"), context.timeout).await?;
             note(&format!("{node} started"));
             Ok(())
         }
-        DevAction::Messages { between, all, for_, dir } => tokio::select! {
-            ended = messages::run(context, &dir, MessageFilter { between, all }) => ended,
-            _ = tokio::signal::ctrl_c() => Ok(()),
-            () = sleep(for_.unwrap_or(Duration::MAX)) => Ok(()),
-        },
+        DevAction::Messages { between, all, for_, dir } => {
+            let dir = dir.resolve(context)?;
+            tokio::select! {
+                ended = messages::run(context, &dir, MessageFilter { between, all }) => ended,
+                _ = tokio::signal::ctrl_c() => Ok(()),
+                () = sleep(for_.unwrap_or(Duration::MAX)) => Ok(()),
+            }
+        }
     }
 }
 

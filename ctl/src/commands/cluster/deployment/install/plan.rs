@@ -231,7 +231,7 @@ impl<'a> Plan<'a> {
         let mut arguments = self.config_arguments();
         arguments.push("--init".into());
         if self.bundle.joins {
-            arguments.extend(["--join".into(), self.join_file().into(), "--keep-gateway-config".into()]);
+            arguments.extend(["--join".into(), self.join_file().into()]);
         }
         arguments
     }

@@ -112,16 +112,11 @@ async fn check_network(
 
 /// Asks the operator whether to go on if the disk may fill up.
 fn confirm_space(old_dir: &Path, options: &Options<'_>) -> Result<(), Failure> {
-    // `cluster recover` has put this warning into its own question.
-    if options.is_local_bundle {
+    if options.yes {
         return Ok(());
     }
-    let Some(warning) = lack_of_space(old_dir) else { return Ok(()) };
-    note(&format!("warning: {warning}"));
-    if !options.yes && prompt::is_declined("Rebuild anyway?", false) {
-        return Err(prompt::cancelled());
-    }
-    Ok(())
+    let Some(doubt) = lack_of_space(old_dir) else { return Ok(()) };
+    prompt::confirm(&doubt, "Rebuild anyway?", "to proceed, add --yes")
 }
 
 /// Fails if an input of the installation would be set aside with the data directory.

@@ -5,8 +5,6 @@ use std::os::unix::fs::{DirBuilderExt, chown};
 use std::path::Path;
 
 use nix::unistd::User;
-use raftbank_client::NodeClient;
-use raftbank_ledger::LEVEL_SETTINGS;
 use raftbank_os::file::parent_dir;
 
 use super::instances;
@@ -84,7 +82,7 @@ pub async fn start(plans: &[Plan<'_>]) -> Result<Vec<String>, Failure> {
     let nodes: Vec<&str> = plans.iter().map(|plan| plan.unit.as_str()).collect();
     units.extend(enable("start", &nodes).await?);
     instances::configure_gateway(Path::new("/"), first.bundle)?;
-    configure_tokens(first).await?;
+    configure_tokens(first)?;
     if plans.iter().all(|plan| plan.bundle.joins && plan.bundle.shares_machine()) {
         // The machine is set up already, and what is off there stays off.
         systemd::control(&["try-restart", GATEWAY]).await?;
@@ -97,19 +95,14 @@ pub async fn start(plans: &[Plan<'_>]) -> Result<Vec<String>, Failure> {
     Ok(units)
 }
 
-/// Has the gateway use the cluster's tokens if the cluster does. A restored one may be too old for them.
-async fn configure_tokens(plan: &Plan<'_>) -> Result<(), Failure> {
-    let mut is_used = plan.bundle.cluster_tokens;
-    if plan.is_restored() {
-        let node = NodeClient::new(&plan.node_socket, systemd::TIMEOUT).patient();
-        is_used = node.settings_version().await?.level >= LEVEL_SETTINGS;
-    }
-    // A machine that joins keeps its operator's choice.
-    if plan.bundle.joins && !is_used {
+/// Has the gateway use the cluster's tokens, whatever an earlier installation has left in its configuration.
+fn configure_tokens(plan: &Plan<'_>) -> Result<(), Failure> {
+    // A machine that joins a cluster without such tokens keeps its operator's choice.
+    if plan.bundle.joins && !plan.bundle.cluster_tokens {
         return Ok(());
     }
     let mut gateway = ConfigFile::gateway(Path::new(ETC))?;
-    gateway.set("http", "cluster_tokens", is_used)?;
+    gateway.set("http", "cluster_tokens", true)?;
     gateway.write()
 }
 

@@ -3,7 +3,6 @@
 //! No program can tell a member that is lost from one that is merely cut off, so the operator must say which it is.
 //! Neither `--yes` nor `--force` says that.
 
-use raftbank_api::FailKind;
 use raftbank_frontend::words::listed;
 
 use super::RecoverArgs;
@@ -39,35 +38,41 @@ pub fn check_lost(lost: Option<&[String]>, silent: &[String]) -> Result<(), Fail
 
 /// Asks a person, unless the options give the answer. `--lost` has been checked.
 pub fn confirm(args: &RecoverArgs, silent: &[String]) -> Result<(), Failure> {
-    let must_not_ask = args.yes || args.force;
-    match question(args.lost.is_some(), must_not_ask, prompt::can_ask(), silent)? {
-        Some(question) if prompt::is_declined(&question, false) => Err(prompt::cancelled()),
-        _ => Ok(()),
+    match question(args.lost.is_some(), args.yes || args.force, silent)? {
+        Some(Question { doubt, text, remedy }) => prompt::confirm(&doubt, &text, &remedy),
+        None => Ok(()),
     }
 }
 
-/// Returns the question that remains to be asked, and fails if there is one that cannot be asked.
-fn question(has_lost: bool, must_not_ask: bool, can_ask: bool, silent: &[String]) -> Result<Option<String>, Failure> {
+/// The arguments of [`prompt::confirm`].
+#[derive(Debug, PartialEq, Eq)]
+struct Question {
+    doubt: String,
+    text: String,
+    remedy: String,
+}
+
+/// Returns the question that remains to be asked, and fails if there is one that must not be asked.
+fn question(has_lost: bool, must_not_ask: bool, silent: &[String]) -> Result<Option<Question>, Failure> {
     if has_lost || must_not_ask && silent.is_empty() {
         return Ok(None);
     }
-    if can_ask && !must_not_ask {
-        return Ok(Some(match silent {
-            [] => "Recover now?".to_owned(),
-            [name] => format!("Is {name} lost for good?"),
-            names => format!("Are {} lost for good?", listed(names)),
+    if silent.is_empty() {
+        let doubt = "a recovery gives the cluster a new identity".to_owned();
+        return Ok(Some(Question {
+            doubt,
+            text: "Recover now?".to_owned(),
+            remedy: "to proceed, add --yes".to_owned(),
         }));
     }
-    let refuse = |message: String| Failure::new(FailKind::NotExecuted, "not_confirmed", message);
-    if silent.is_empty() {
-        let message = "nothing was changed, because there is no terminal to ask on".to_owned();
-        return Err(refuse(message).hint("to proceed, add --yes"));
+    let names = listed(silent);
+    let doubt = format!("a recovery forks the ledger if the old cluster still runs on {names}");
+    let remedy = how_to_confirm(silent);
+    if must_not_ask {
+        return Err(prompt::unanswered(&doubt, &remedy));
     }
-    let message = format!(
-        "nothing was changed, because only --lost can confirm the loss of {} without a question",
-        listed(silent)
-    );
-    Err(refuse(message).hint(how_to_confirm(silent)))
+    let verb = if silent.len() == 1 { "Is" } else { "Are" };
+    Ok(Some(Question { doubt, text: format!("{verb} {names} lost for good?"), remedy }))
 }
 
 fn how_to_confirm(silent: &[String]) -> String {
@@ -105,19 +110,20 @@ mod tests {
     #[test]
     fn only_a_person_or_lost_confirms_that_members_are_lost() {
         let silent = names("n2,n3");
-        assert_eq!(question(true, false, false, &silent), Ok(None));
-        assert_eq!(question(false, false, true, &silent), Ok(Some("Are n2 and n3 lost for good?".to_owned())));
-        for (must_not_ask, can_ask) in [(true, true), (true, false), (false, false)] {
-            let refusal = question(false, must_not_ask, can_ask, &silent).expect_err("nobody has confirmed it");
-            assert_eq!(refusal.code, "not_confirmed");
-            assert!(refusal.next[0].ends_with("--lost n2,n3"), "{refusal:?}");
-        }
+        assert_eq!(question(true, false, &silent), Ok(None));
+        let asked = question(false, false, &silent).expect("a person may answer").expect("a question");
+        assert_eq!(asked.text, "Are n2 and n3 lost for good?");
+        assert!(asked.remedy.ends_with("--lost n2,n3"), "{asked:?}");
+        let refusal = question(false, true, &silent).expect_err("--yes does not confirm it");
+        assert_eq!(refusal.code, "not_confirmed");
+        assert!(refusal.message.ends_with("--lost n2,n3"), "{refusal:?}");
     }
 
     #[test]
     fn yes_is_enough_if_every_member_answers() {
-        assert_eq!(question(false, true, false, &[]), Ok(None));
-        assert_eq!(question(false, false, true, &[]), Ok(Some("Recover now?".to_owned())));
-        assert!(question(false, false, false, &[]).is_err());
+        assert_eq!(question(false, true, &[]), Ok(None));
+        let asked = question(false, false, &[]).expect("a person may answer").expect("a question");
+        assert_eq!(asked.text, "Recover now?");
+        assert!(asked.remedy.ends_with("--yes"), "{asked:?}");
     }
 }
