@@ -52,7 +52,7 @@ async fn a_customer_proves_a_purchase_and_its_refund_without_the_fee() {
         ("order", "?account=a2", 404, "no_movements"),
         ("order", "?account=a1", 403, "account_not_permitted"),
         ("order", "?account=nobody", 403, "account_not_permitted"),
-        ("order", "?account=", 400, "bad_name"),
+        ("order", "?account=", 400, "bad_request"),
         ("order", "?account=a0&account=a2", 400, "bad_request"),
         ("foreign", "?account=a0", 403, "id_not_permitted"),
         ("unused", "?account=a0", 403, "id_not_permitted"),
