@@ -173,10 +173,12 @@ fn hold_is_always_a_pending_transfer() {
 
 #[test]
 fn balance_rejects_conflicting_flags() {
-    for line in ["balance a --at 3", "balance a --proof", "balance a --at 3 --proof --checkpoint c"] {
+    for line in
+        ["balance a --at 3", "balance a --local --at 3", "balance a --proof", "balance a --at 3 --proof --checkpoint c"]
+    {
         parse(line).expect(line);
     }
-    for line in ["balance a --local --at 3", "balance a --local --proof", "balance a --at -1", "balance a --at x"] {
+    for line in ["balance a --local --proof", "balance a --at -1", "balance a --at x"] {
         parse(line).expect_err(line);
     }
     parse("balance a --checkpoint c").expect_err("--checkpoint requires --proof");

@@ -90,6 +90,7 @@ impl<'a> Write<'a> {
         }
         let built = draft(id, date, steps, form).build(facts).map_err(invalid)?;
         caller.may_take(id, &built.prepared, facts).map_err(denial)?;
+        caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied))?;
         let limit = caller.within_limit(id, &built.prepared, facts).map_err(denial);
         let is_remainder = built.is_remainder;
         let operation = built.into_operation().map_err(invalid);
@@ -98,7 +99,6 @@ impl<'a> Write<'a> {
             (_, Err(objection)) if form == Form::Transaction => return Err(objection),
             (limit, operation) => (limit?, operation?),
         };
-        caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied))?;
         // The single verb of a refund states its amount.
         let limit = if matches!(operation, Operation::Reverse { .. }) { None } else { limit };
         let mut request = raftbank_client::request(id.clone(), date, operation)?;

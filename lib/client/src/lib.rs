@@ -22,9 +22,8 @@
 //!
 //! [`NodeClient::build`] makes an operation from steps, and refuses probable mistakes.
 //! [`NodeClient::execute_with_effects`] also returns what moved and the cause of a refusal, and can do a dry run.
-//! Other methods return a statement
-//! ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt_for`]).
-//! [`bodies`] defines their JSON representations.
+//! Other methods return a statement ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a
+//! receipt ([`NodeClient::receipt_for`]). [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 
 mod cluster;

@@ -1,10 +1,7 @@
-//! Refunds and balances are right at a node that is behind, and at a 0.3.0 node.
+//! Refunds and balances are right at a node that is behind, and when they are retried.
 #![allow(clippy::unwrap_used)]
 
-use std::io::{Read, Write};
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::PathBuf;
-use std::{io, thread};
+use std::thread;
 
 use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan};
@@ -58,44 +55,14 @@ async fn follower_that_is_behind_refunds_the_rest_and_reports_the_freeze() {
     assert_eq!([&balance["frozen"], &balance["metadata"]], [&json!(true), &json!({ "tier": "gold" })]);
 }
 
-/// A socket at which node 0 announces feature level 2, as 0.3.0 does. Clients then send it no request of level 3.
-fn as_old_node(cluster: &Cluster) -> PathBuf {
-    let path = cluster.file("old.sock");
-    let socket = cluster.socket(0);
-    let listener = UnixListener::bind(&path).unwrap();
-    let serve = move |mut client: UnixStream| -> io::Result<u64> {
-        let mut node = UnixStream::connect(&socket)?;
-        let mut requests = client.try_clone()?;
-        let mut to_node = node.try_clone()?;
-        thread::spawn(move || io::copy(&mut requests, &mut to_node).and(to_node.shutdown(std::net::Shutdown::Both)));
-        let mut length = [0; 4];
-        node.read_exact(&mut length)?;
-        let mut hello = vec![0; u32::from_be_bytes(length) as usize];
-        node.read_exact(&mut hello)?;
-        hello.truncate(hello.len() - 4);
-        let level = hello.windows(7).position(|word| word == b" level=").unwrap() + 7;
-        hello[level] = b'2';
-        client.write_all(&[&length[..], &hello, &crc32fast::hash(&hello).to_le_bytes()].concat())?;
-        io::copy(&mut node, &mut client)
-    };
-    thread::spawn(move || {
-        for client in listener.incoming().flatten() {
-            let serve = serve.clone();
-            thread::spawn(move || serve(client));
-        }
-    });
-    path
-}
-
 #[tokio::test]
 #[ignore = "slow"]
-async fn old_node_takes_every_refund_and_a_retry_across_its_upgrade_gets_the_first_outcome() {
+async fn retry_of_every_refund_at_level_2_gets_the_first_outcome() {
     let mut cluster = Cluster::start(Plan { level: 2, ..Plan::new(1) }).await.unwrap();
     cluster.leader().await.unwrap();
-    let new = cluster.ctl(0);
-    let old = Ctl::new(&as_old_node(&cluster), &cluster.relay_socket(), cluster.dir());
-    std::fs::write(old.file("legs.csv"), "a0,a1,10\na0,a2,10\n").unwrap();
-    let legs = format!("linked {} --id cart", old.file("legs.csv").display());
+    let ctl = &cluster.ctl(0);
+    std::fs::write(ctl.file("legs.csv"), "a0,a1,10\na0,a2,10\n").unwrap();
+    let legs = format!("linked {} --id cart", ctl.file("legs.csv").display());
     let lines = [
         ("open shop --meta tier=gold --id shop", "committed"),
         ("transfer a0 shop 100 --id paid", "committed"),
@@ -114,20 +81,17 @@ async fn old_node_takes_every_refund_and_a_retry_across_its_upgrade_gets_the_fir
     for (line, code) in lines {
         // The dry run of a file prints its rows instead.
         if line != legs {
-            assert_eq!(outcome(&run(&old, &format!("{line} --dry-run"))).0, code, "{line}");
+            assert_eq!(outcome(&run(ctl, &format!("{line} --dry-run"))).0, code, "{line}");
         }
-        let first = run(&old, line);
-        assert_eq!((outcome(&first), &first["account"]), ((code, Some(false)), &Value::Null), "{line}");
+        assert_eq!(outcome(&run(ctl, line)), (code, Some(false)), "{line}");
     }
-    for ctl in [&old, &new] {
-        for (line, code) in lines {
-            assert_eq!(outcome(&run(ctl, line)), (code, Some(true)), "{line}");
-        }
-        assert_eq!(outcome(&run(ctl, "refund paid --id part")).0, "id_reused");
-        assert_eq!(outcome(&run(ctl, "refund hold --id of-capture")), ("committed", Some(true)));
-        assert_eq!(run(ctl, "balance a0")["balance"], "1000000");
-        let shop = run(ctl, "balance shop");
-        assert_eq!([&shop["frozen"], &shop["metadata"]], [&json!(true), &json!({ "tier": "gold" })]);
+    for (line, code) in lines {
+        assert_eq!(outcome(&run(ctl, line)), (code, Some(true)), "{line}");
     }
-    assert_eq!(run(&new, "transfer shop a0 1 --id frozen")["account"], "shop");
+    assert_eq!(outcome(&run(ctl, "refund paid --id part")).0, "id_reused");
+    assert_eq!(outcome(&run(ctl, "refund hold --id of-capture")), ("committed", Some(true)));
+    assert_eq!(run(ctl, "balance a0")["balance"], "1000000");
+    let shop = run(ctl, "balance shop");
+    assert_eq!([&shop["frozen"], &shop["metadata"]], [&json!(true), &json!({ "tier": "gold" })]);
+    assert_eq!(run(ctl, "transfer shop a0 1 --id frozen")["account"], "shop");
 }

@@ -196,7 +196,7 @@ impl Shop {
         let day = &format!("2024-02-{:02}", 7 * week + 7);
         let id = |what: &str| format!("{what}-{week}");
         let sales: Vec<Payment> = self.model.payments.iter().filter(|sale| sale.to == "shop").cloned().collect();
-        let mut sales = sales.iter().rev().filter(|sale| sale.cents > 3).take(2);
+        let mut sales = sales.iter().rev().filter(|sale| sale.cents > 3 && sale.day <= *day).take(2);
 
         // One full and one partial refund. Neither can exceed the payment.
         let whole = sales.next().context("a sale")?;

@@ -20,8 +20,8 @@ pub fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>
     Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
-/// For `deserialize_with` on an optional amount, whose absence means everything. `JSON.stringify` turns `NaN` into `null`,
-/// so `null` does not mean that.
+/// For `deserialize_with` on an optional amount, whose absence means everything. `JSON.stringify` turns `NaN` into
+/// `null`, so `null` does not mean that.
 ///
 /// # Errors
 /// The value is neither `null` nor an amount.

@@ -8,8 +8,8 @@ use crate::{AccountAfter, Built, Draft, Form, Freshness, NodeClient, WriteOption
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Builds the refund of a payment: this `amount`, or else all that is left. `id` is the id that the refund will have,
-    /// so that a retry gets the request of its first attempt. Send a refund without an amount with
+    /// Builds the refund of a payment: this `amount`, or else all that is left. `id` is the id that the refund will
+    /// have, so that a retry gets the request of its first attempt. Send a refund without an amount with
     /// [`NodeClient::submit_remainder`].
     pub async fn reversal(
         &self,

@@ -103,8 +103,9 @@ impl NodeClient {
         answer!(reply, NodeReply::Explained { causes } => causes)
     }
 
-    /// Better messages for those of these ids that got `id_reused` although their recorded request was refused, so that a
-    /// new id is safe. An id is left out if its request cannot be read in time, or the caller may not know its outcome.
+    /// Better messages for those of these ids that got `id_reused` although their recorded request was refused, which
+    /// makes a new id safe. An id is left out if its request cannot be read in time, or if the caller may not know its
+    /// outcome.
     pub async fn explain_reuse(
         &self,
         ids: Vec<String>,
