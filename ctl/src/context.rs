@@ -193,8 +193,8 @@ impl Context {
         }
     }
 
-    /// The context for a report that ends at `until`, or now, once the node has caught up with the quorum. A report that
-    /// ends at a block which the node has needs no quorum, and neither does one with `--local`.
+    /// The context for a report that ends at `until`, or now, once the node has caught up with the quorum. A report
+    /// that ends at a block which the node has needs no quorum, and neither does one with `--local`.
     pub async fn caught_up(&self, until: Option<When>, LocalArg { local }: LocalArg) -> Result<Self, Failure> {
         if local {
             return Ok(self.stale().await?);

@@ -188,7 +188,8 @@ async fn accounts_at(
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."),
         ("at" = Option<String>, Query, nullable = false,
-            description = "Return the balance as it was then: a value date such as `2026-11-30`, a time, or a height (`block:120`).")),
+            description = "Return the balance as it was then: a value date such as `2026-11-30`, a time, or \
+                a height (`block:120`).")),
     responses((status = 200, description = "The current balance.", body = BalanceBody), Lookups))]
 async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<Response, Problem> {
     let account = account(&name)?;

@@ -47,7 +47,7 @@ struct Criteria {
     amount: Option<String>,
     /// The request's author: the name of a token.
     by: Option<String>,
-    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a height (`block:120`).
+    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or `block:120`.
     from: Option<String>,
     /// End of the period, in the same formats.
     to: Option<String>,

@@ -42,7 +42,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct StatementQuery {
-    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a height (`block:120`).
+    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or `block:120`.
     from: Option<String>,
     /// End of the period, in the same formats. Default: now.
     to: Option<String>,

@@ -25,7 +25,11 @@ fn spawn(sockets: &[PathBuf], arguments: &[&str], input: &str) -> Child {
 
 /// The JSON lines of a successful run.
 fn lines(output: &Output) -> Vec<Value> {
-    assert!(output.status.success(), "{output:?}");
+    lines_with_code(0, output)
+}
+
+fn lines_with_code(exit_code: i32, output: &Output) -> Vec<Value> {
+    assert_eq!(output.status.code(), Some(exit_code), "{output:?}");
     output.stdout.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
 }
 
@@ -126,7 +130,7 @@ async fn shell_pipelines_commands() {
     let shell = spawn(&[cluster.socket(0)], &arguments, &script);
     wait_for_in_flight(&cluster, 0, 32).await;
     heal(&cluster).await.unwrap();
-    let responses = lines(&shell.wait_with_output().unwrap());
+    let responses = lines_with_code(3, &shell.wait_with_output().unwrap());
 
     assert_eq!(responses.len(), 45, "{responses:?}");
     let ids: BTreeSet<&str> = responses[..40].iter().map(|response| response["id"].as_str().unwrap()).collect();
@@ -158,7 +162,7 @@ async fn shell_accepts_any_text_and_continues_after_a_bad_line() {
     command.env("BANKCTL_SOCKET", cluster.socket(0)).args(["-o", "jsonl", "shell"]);
     let mut shell = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     shell.stdin.take().unwrap().write_all(&script).unwrap();
-    let responses = lines(&shell.wait_with_output().unwrap());
+    let responses = lines_with_code(2, &shell.wait_with_output().unwrap());
     assert_eq!(responses.len(), 4, "{responses:?}");
     assert_eq!(responses[0]["outcome"], "committed");
     assert!(responses[1..3].iter().all(|response| response["error"]["exit"] == 2), "{responses:?}");
@@ -176,7 +180,8 @@ async fn selected_account_completes_only_short_commands_and_does_not_outlive_a_f
     }
     script += "balance\nbalance a3\nwithdraw 10 --memo order 17\n";
     script += "transfer a1 5 --memo order 17\nuse\nwithdraw 10 --memo order 17\n";
-    let responses = lines(&spawn(&cluster.sockets(), &["--json", "shell"], &script).wait_with_output().unwrap());
+    let responses =
+        lines_with_code(2, &spawn(&cluster.sockets(), &["--json", "shell"], &script).wait_with_output().unwrap());
     assert_eq!([&responses[10]["balance"], &responses[11]["balance"]], ["999995", "1000007"], "{responses:?}");
     assert_eq!(responses[12..].iter().map(|response| &response["error"]["code"]).collect::<Vec<_>>(), ["usage"; 4]);
 }

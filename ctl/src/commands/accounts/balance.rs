@@ -33,7 +33,7 @@ pub struct BalanceArgs {
     local: bool,
     /// Show a past balance: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
     /// or after a block (block:120). A day selects by value date; the other forms select by commit.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = at)]
     at: Option<String>,
     /// Print a proof of the balance, or of the account's absence, that can be verified offline.
     #[arg(long)]
@@ -41,6 +41,14 @@ pub struct BalanceArgs {
     /// Anchor the proof to this checkpoint (for example, one cosigned by a witness) instead of the node's latest.
     #[arg(long, value_name = "FILE", requires = "proof")]
     checkpoint: Option<PathBuf>,
+}
+
+/// Leaves a number unread, because `--proof` decides whether it can be a date.
+fn at(text: &str) -> Result<String, String> {
+    if when::height(text).is_none() {
+        moment(text)?;
+    }
+    Ok(text.to_owned())
 }
 
 impl BalanceArgs {

@@ -16,6 +16,7 @@ type Sums = Vec<((String, String), [Balance; 3])>;
 
 fn expected(model: &Model<'_>, query: &TurnoverQuery) -> Sums {
     let patterns = Patterns::new(&query.patterns);
+    let prefix = raftbank_query::ReportPrefix::parse(&query.prefix).unwrap();
     let mut sums = BTreeMap::<_, [Balance; 3]>::new();
     for moved in model.requests.iter().map(|booked| &booked.moved).filter(|moved| Some(moved.height) <= query.height) {
         let day = moved.entry.request.date.unwrap_or(Day::of(moved.time_ms));
@@ -30,7 +31,7 @@ fn expected(model: &Model<'_>, query: &TurnoverQuery) -> Sums {
                     TurnoverGroup::Month => day.to_string()[..7].to_owned(),
                     _ => other.to_string(),
                 };
-                if own.as_str().starts_with(&query.prefix) && patterns.allow(own.as_str()) {
+                if prefix.matches(own) && patterns.allow(own.as_str()) {
                     let row = sums.entry((key, line.amount.asset.code().to_owned())).or_default();
                     match (is_before, change > 0) {
                         (true, _) => row[0] += change,
@@ -89,7 +90,7 @@ fn compare(chain: &IndexedChain, random: &mut Random, prefixes: &[&str], count: 
 fn turnover_equals_the_sums_of_the_lines() {
     for seed in 3..cases(4, 60) {
         let (chain, mut random) = Random::chain(seed, 120, Limits { flush_requests: 96, merge_segments: 3 });
-        assert!(compare(&chain, &mut random, &["", "", "a", "ab", "world", "nobody"], 80) > 50, "seed {seed}");
+        assert!(compare(&chain, &mut random, &["", "", "a", "a*", "world", "nobody"], 80) > 50, "seed {seed}");
     }
 }
 
