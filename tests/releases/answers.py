@@ -255,11 +255,11 @@ POST /v1/requests/spent/reverse admin new-49 {"force":true}
 POST /v1/accounts/cash:bo/metadata admin new-50 {"metadata":{"kyc":"failed"}}
 POST /v1/attestations admin new-51 {"prefix":"cash:"}
 POST /v1/transactions admin new-52 {"steps":[{"op":"open","account":"cash:cy","asset":"EUR"},\
-{"op":"draw","from":["promo:ada","cash:ada"],"to":"cash:cy","amount":"1"},{"op":"draw","from":["cash:cy"],"to":"fees"}]}
+{"op":"draw","from":["promo:ada","cash:ada"],"to":"cash:cy","amount":"1"},{"op":"sweep","from":["cash:cy"],"to":"fees"}]}
 POST /v1/transfers customer ada:53 {"from":"cash:ada","to":"shop","amount":"20"}
 POST /v1/transfers customer ada:54 {"from":"cash:ada","to":"shop","amount":"20.01"}
 POST /v1/holds/stay/void customer ada:55 {}
-POST /v1/transfers admin new-56 {"from":"alice","to":"shop","amount":1}
+POST /v1/transfers admin new-56 {"from":"alice","to":"shop","amount":"1"}
 deposit alice 2 --id new-57
 withdraw alice 1 --id new-58
 capture stay 1 --partial --id new-59

@@ -13,6 +13,7 @@ mod first_session;
 mod misleading_advice;
 mod options;
 mod own_terminals;
+mod scripts;
 mod small_screen;
 mod status;
 mod terminal;

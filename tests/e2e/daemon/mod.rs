@@ -4,6 +4,7 @@ mod cluster;
 mod disks;
 mod fixture;
 mod full_member;
+mod interrupted_tools;
 mod journal;
 mod logs;
 mod mount;

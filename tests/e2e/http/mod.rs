@@ -9,6 +9,7 @@ mod controls;
 mod deployment;
 mod description;
 mod disclosure;
+mod doubts;
 mod events;
 mod gateway;
 mod headers;
@@ -35,6 +36,7 @@ mod tokens_file;
 mod totals;
 mod transactions;
 mod turnover;
+mod unknown_input;
 mod wallets;
 
 use std::io::{Read, Write};

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::breaks::{Found, Intended};
 use super::cluster::Restored;
 use super::compare::{Match, describe, differences};
-use super::corrections::correct;
+use super::corrections::{correct, upgrade};
 use super::fixtures::{each_release, json_lines, list, newest_release, parse_lines, text};
 
 #[test]
@@ -134,7 +134,9 @@ fn rows(csv: &str) -> Result<Vec<Value>> {
 
 fn call_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
     let headers = case["id"].as_str().map(|id| format!("idempotency-key: {id}\r\n")).unwrap_or_default();
-    let body = if case["body"].is_null() { String::new() } else { case["body"].to_string() };
+    let mut body = case["body"].clone();
+    upgrade(&mut body);
+    let body = if body.is_null() { String::new() } else { body.to_string() };
     let mut response = cluster.ask(text(&case["http"])?, text(&case["token"])?, &headers, &body)?;
     // The journal tag that links a capture to its hold counts as a new field.
     let released_has_tag = case["answer"]["body"].to_string().contains("; captures: ");

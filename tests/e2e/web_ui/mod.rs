@@ -184,13 +184,10 @@ async fn payment_page_shows_its_state_and_refunds_per_step() {
     let capture = market.get("/request?id=capture-17");
     capture.has(&["buyer → seller Walnut desk order-17 1,200.00 EUR", "seller → fees Commission 120.00 EUR", "SO-17"]);
 
-    let review = market.get("/refund/review?id=r1&payment=capture-17&scope=steps&step-0=400&step-1=40&date=2021-01-01");
-    review.has(&[
-        "40.00 EUR fees → seller",
-        "400.00 EUR seller → buyer",
-        "buyer 4,200.00 EUR",
-        "before that of the payment",
-    ]);
+    let form = "/refund/review?id=r1&payment=capture-17&scope=steps&step-0=400&step-1=40";
+    market.get(&format!("{form}&date=2021-01-01")).has(&["before that of the payment"]).lacks(&["Confirm refund"]);
+    let review = market.get(form);
+    review.has(&["40.00 EUR fees → seller", "400.00 EUR seller → buyer", "buyer 4,200.00 EUR"]);
     assert_eq!(market.balance("buyer"), "3800.00", "a review moves nothing");
     for _ in 0..2 {
         market.confirm(&market.admin, &review, "/back", "").has(&["Refund r1", "Refund of capture-17"]);

@@ -40,7 +40,7 @@ async fn a_search_finds_by_every_criterion_and_only_the_tokens_own_requests() {
     let find = |token: &str, query: &str| pages(&api, token, &format!("/v1/search?limit=1&{query}"), "requests", "id");
     for (query, ids) in [
         ("q=ORDER", &["three", "one"][..]),
-        ("q=order+1040&account=", &["one"]),
+        ("q=order+1040", &["one"]),
         ("account=a3&by=app", &["three", "two"]),
         ("amount=7", &["three", "one"]),
         ("from=2020-01-01&to=2020-01-31", &["one"]),
@@ -55,7 +55,9 @@ async fn a_search_finds_by_every_criterion_and_only_the_tokens_own_requests() {
         assert_eq!(api.get(&format!("/v1/search?{query}")).status, 400, "{query}");
     }
 
-    for arguments in ["single --role read --account a0", "several --role read --account a0 --account b*"] {
+    for arguments in
+        ["single --role read --account a0", "several --role read --account a0 --account b* --allow partial-prefixes"]
+    {
         let token = api.add_token(arguments);
         assert_eq!(find(&token, "by=app"), ["two", "one"]);
         let own = api.get_as(&token, "/v1/search?meta=order:17");
@@ -85,14 +87,15 @@ async fn balances_at_a_date_lists_by_prefix_and_exports() {
     let january = api.get("/v1/accounts?at=2020-01-31&prefix=shop:a").json;
     assert_eq!([&january["accounts"][0]["balance"], &january["sum"]], ["5", "0"]);
 
-    let scoped = api.add_token("scoped --role read --account shop:a --account shopp* --account a0");
+    let scoped =
+        api.add_token("scoped --role read --account shop:a --account shopp* --account a0 --allow partial-prefixes");
     for at in [String::new(), format!("&at={}", api.height())] {
         let names = |token: &str, prefix: &str| {
             pages(&api, token, &format!("/v1/accounts?limit=1&prefix={prefix}{at}"), "accounts", "account")
         };
         assert_eq!(names(&api.token, "shop:"), ["shop:a", "shop:b"]);
-        assert_eq!(names(&scoped, "shop"), ["shop:a", "shopper"]);
-        assert_eq!(names(&scoped, "shoppe"), ["shopper"]);
+        assert_eq!(names(&scoped, "shop*"), ["shop:a", "shopper"]);
+        assert_eq!(names(&scoped, "shoppe*"), ["shopper"]);
         assert_eq!(names(&scoped, "shop:b"), [""; 0]);
         assert_eq!(api.get_as(&scoped, &format!("/v1/accounts?limit=1{at}")).json["sum"], Value::Null);
     }

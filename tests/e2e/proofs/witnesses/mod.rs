@@ -102,7 +102,7 @@ impl Fixture {
     fn save(&self, path: &str, field: &str) -> Value {
         let mut response = self.get(path);
         eventually(path, || {
-            let is_final = response.status != 503 && response.json["stale"] != true;
+            let is_final = response.status != 503;
             if !is_final {
                 response = self.get(path);
             }
@@ -156,8 +156,8 @@ async fn witnessed_proofs_verify_across_a_member_change() {
     let old = fixture.save("/v1/checkpoint?witnessed=true", "note")["size"].clone();
     let second = fixture.pay("second");
     for (path, field) in [
-        ("/v1/requests/second/receipt?_=1".to_owned(), "receipt"),
-        ("/v1/accounts/a1/proof?_=1".to_owned(), "proof"),
+        ("/v1/requests/second/receipt?".to_owned(), "receipt"),
+        ("/v1/accounts/a1/proof?".to_owned(), "proof"),
         (format!("/v1/accounts/a1/proof?at={first}"), "proof"),
     ] {
         fixture.save(&format!("{path}&witnessed=false"), field);
@@ -209,7 +209,8 @@ async fn witnessed_proofs_verify_across_a_member_change() {
 #[tokio::test]
 async fn a_spend_token_gets_nothing_more_with_witnesses() {
     let fixture = Fixture::witnessed(Plan { level: 2, ..Plan::stable(1) }).await;
-    let spend = fixture.gateway.token(&["add", "customer", "--role", "spend", "--account", "a1"]).unwrap();
+    let spend =
+        fixture.gateway.token(&["add", "customer", "--role", "spend", "--account", "a1", "--ids", "c:"]).unwrap();
     let height = fixture.pay("unblinded");
     fixture.save("/v1/checkpoint?witnessed=true", "note");
     for path in [
@@ -261,7 +262,7 @@ async fn a_faulty_witness_is_reported_and_stops_no_payment() {
         (receipt.join().unwrap().unwrap(), checkpoint)
     });
     assert_eq!((receipt.status, receipt.code()), (503, "not_witnessed"));
-    assert_eq!((&checkpoint["stale"], &checkpoint["size"]), (&json!(true), &json!(height)));
+    assert_eq!(checkpoint["code"], "not_witnessed");
     assert!(fixture.browse("/request?id=unwitnessed").text.contains("Not cosigned by witnesses yet"));
     fixture.download("/receipt?file=receipt&id=unwitnessed&witnessed=false", "download");
     fixture.save("/v1/requests/Silent/receipt?witnessed=true", "receipt");

@@ -208,9 +208,11 @@ async fn restricted_token_matches_only_what_its_own_lines_inherit() {
     assert!(listed.contains("captured by both"), "{listed}");
     assert!(!listed.contains("walnut"), "{listed}");
 
-    for rights in
-        ["one --role read --account a0", "two --role read --account a0 --account x", "wallet --role spend --account a0"]
-    {
+    for rights in [
+        "one --role read --account a0",
+        "two --role read --account a0 --account x",
+        "wallet --role spend --account a0 --ids wallet:",
+    ] {
         let token = api.add_token(rights);
         let search = |criteria: &str| api.get_as(&token, &format!("/v1/search?{criteria}")).json;
         let ids = |criteria: &str| list(&search(criteria)["requests"]).map(|hit| text(&hit["id"])).collect::<Vec<_>>();
