@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 )
@@ -76,7 +75,6 @@ func (o *operation) received(response *response, at int, isFinal bool) {
 		o.end(err)
 	case isOwn && status == http.StatusConflict:
 		err.Kind = IDReused
-		err.Message = fmt.Sprintf("the id %s was already used for a different request", o.id)
 		o.end(err)
 	case status < 300 || isTemporaryStatus(status):
 		o.again(err)

@@ -70,7 +70,7 @@ class Asked:
         elif is_own and status == 422:
             self._refused(code, message, body.get("duplicate") is True and not self._is_unsure)
         elif is_own and status == 409:
-            self._end(IdReused, code, f"the id {self.id} was already used for a different request: fix the caller")
+            self._end(IdReused, code, message)
         elif status < 300 or status in (408, 429) or status >= 500:
             self._again(code, message)
         else:

@@ -69,7 +69,7 @@ class Asking(unittest.TestCase):
                 pay(server)
             self.assertEqual(len(server.seen), 1)
         self.assertNotIsInstance(caught.exception, Refused)
-        self.assertIn("order-1 was already used for a different request", str(caught.exception))
+        self.assertIn("because of id_reused", str(caught.exception))
 
     def test_nobody_there_is_not_executed(self):
         with socket.create_server(("127.0.0.1", 0)) as free:

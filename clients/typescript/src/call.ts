@@ -60,7 +60,7 @@ export class Call {
     if (isOwn && status === 422 && this.#id !== undefined) {
       this.#refused(code, message, details, problem.duplicate === true && !this.#isInDoubt);
     } else if (isOwn && status === 409) {
-      this.#end(IdReused, code, `the id ${this.#id} was already used for a different request: fix the caller`, details);
+      this.#end(IdReused, code, message, details);
     } else if (status < 300 || status === 408 || status === 429 || status >= 500) {
       this.#again(code, message, details);
     } else {

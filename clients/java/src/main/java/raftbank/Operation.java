@@ -83,7 +83,7 @@ final class Operation {
       String note = "; refused by an earlier attempt with this id, so a new attempt needs a new id";
       end(Kind.REFUSED, found.duplicate() ? found.withMessage(found.message() + note) : found);
     } else if (isOwn && status == 409) {
-      end(Kind.ID_REUSED, found.withMessage("the id " + id + " was already used for a different request"));
+      end(Kind.ID_REUSED, found);
     } else if (status < 300 || Response.isTemporary(status)) {
       again(found);
     } else {
