@@ -44,8 +44,6 @@ pub struct FactsReply {
     pub entries: Vec<(String, u64, serde_bytes::ByteBuf)>,
     /// Ids with their canonically encoded refund totals.
     pub refunded: Vec<(String, Vec<u8>)>,
-    /// The ledger's time zone, if it has one.
-    pub time_zone: Option<String>,
 }
 
 /// All that the caller of a write or a dry run is told.

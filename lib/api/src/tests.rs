@@ -996,7 +996,7 @@ fn facts_and_complete_replies() {
         FactsReply { height: 1, level: 2, entries: vec![("e".into(), 3, request().into())], ..FactsReply::default() };
     check(
         NodeReply::Facts(Box::new(facts)),
-        variant(45).long(1).short(2).text("").long(0).long(0).long(1).text("e").long(3).text("ab").long(0).byte(0),
+        variant(45).long(1).short(2).text("").long(0).long(0).long(1).text("e").long(3).text("ab").long(0),
     );
     let written = Written { outcome: WriteOutcome::Committed, height: 3, index: 4, duplicate: false };
     let mut executed = ExecutedReply::partial(written, Vec::new());

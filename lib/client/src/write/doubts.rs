@@ -11,7 +11,6 @@
 use raftbank_api::{ApiError, FailKind, codes};
 use raftbank_ledger::{Account, Day, Operation, Refundable, Request, RequestId, Step};
 use raftbank_os::time::now_ms;
-use raftbank_os::zone::utc_offset_s;
 use raftbank_query::{Facts, RecordedEntry};
 
 use crate::input::names::usage_error;
@@ -41,9 +40,9 @@ pub(super) fn of_steps(steps: &[Step], date: Option<Day>, facts: &Facts) -> Opti
             return in_step(usage_error("bad_argument", why));
         }
         let Some(paying) = paying_request(payment, facts) else { continue };
+        // An undated refund is booked today even if its payment is postdated, because some tokens can set no date.
+        let Some(refunded) = date else { continue };
         let paid = paying.entry.request.date.unwrap_or(Day::of(paying.time_ms));
-        // A block's time can be ahead of this clock, which does not make its payment postdated.
-        let refunded = date.unwrap_or_else(|| local_day(now_ms().max(paying.time_ms), facts));
         if refunded < paid {
             let why = format!(
                 "the refund's value date {refunded} is before that of the payment {payment}; date it {paid} or later"
@@ -57,7 +56,7 @@ pub(super) fn of_steps(steps: &[Step], date: Option<Day>, facts: &Facts) -> Opti
         return None;
     }
     let why = far_date(Some(date?), now_ms())?;
-    let why = format!("{why}, or book it from a payment file with --allow far-dates");
+    let why = format!("{why}, or book it from a payment file's date column with --allow far-dates");
     Some(StepError { step: None, error: usage_error("bad_date", why) })
 }
 
@@ -95,11 +94,6 @@ fn paying_request<'a>(payment: &RequestId, facts: &'a Facts) -> Option<&'a Recor
         None => payment,
     };
     facts.entries.get(id).filter(|paying| paying.entry.request.operation.moves_money())
-}
-
-fn local_day(time_ms: u64, facts: &Facts) -> Day {
-    let offset_s = facts.time_zone.as_deref().and_then(|zone| utc_offset_s(zone, time_ms));
-    Day::local(time_ms, offset_s.unwrap_or(0))
 }
 
 impl NodeClient {

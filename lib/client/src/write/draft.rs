@@ -237,7 +237,6 @@ fn add_facts(facts: &mut Facts, reply: FactsReply) -> Result<(), ApiError> {
     facts.height = reply.height;
     facts.level = reply.level;
     facts.assets = Some(assets);
-    facts.time_zone = reply.time_zone;
     Ok(())
 }
 

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use raftbank_api::{ASSETS_ASKED_MAX, FactsQuery, FactsReply, FailKind, HeldRow, NodeReply};
 use raftbank_ledger::{
-    Account, Entry, LineKind, Operation, Pending, RelatedHold, Request, RequestId, STEPS_MAX, State, Step,
-    TIME_ZONE_KEY, Transaction,
+    Account, Entry, LineKind, Operation, Pending, RelatedHold, Request, RequestId, STEPS_MAX, State, Step, Transaction,
 };
 
 use super::Facts;
@@ -42,7 +41,6 @@ impl Gathering {
         reply.height = state.tip().height;
         reply.level = state.level();
         reply.assets = state.assets().encode();
-        reply.time_zone = state.value(TIME_ZONE_KEY).map(|name| String::from_utf8_lossy(name).into_owned());
         for name in accounts {
             let account = state.account(&Account::parse(&name)?);
             reply.accounts.extend(account.map(|account| (name, account.asset.to_string())));

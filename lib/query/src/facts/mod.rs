@@ -41,8 +41,6 @@ pub struct Facts {
     pub level: u32,
     /// The ledger's assets, if known.
     pub assets: Option<Assets>,
-    /// The ledger's time zone, if it has one and these facts come from a read.
-    pub time_zone: Option<String>,
     /// The assets of accounts.
     pub accounts: HashMap<Account, Asset>,
     /// Holds in any status.
