@@ -11,7 +11,7 @@ use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
 
 use crate::api::input::{Key, Whole};
-use crate::api::lookup;
+use crate::api::{batch, lookup};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::operations::Operation;
@@ -25,8 +25,9 @@ pub async fn admit(app: &Arc<App>, operation: &Operation, request: Request) -> R
     let (mut parts, mut body) = request.into_parts();
     // These rare paths are boxed, so that they do not enlarge the future of every request.
     if let Err(why) = check_query(operation, &parts).and_then(|()| check_preconditions(&parts)) {
-        let is_retry = operation.has_key && Box::pin(is_recorded(app, &mut parts)).await?;
-        if !is_retry {
+        if parts.uri.path() == batch::PATH {
+            parts.extensions.insert(batch::Objection(why));
+        } else if !(operation.has_key && Box::pin(is_recorded(app, &mut parts)).await?) {
             return Err(Problem::usage("bad_request", why));
         }
     }

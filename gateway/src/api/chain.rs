@@ -17,7 +17,7 @@ use utoipa::{IntoParams, PartialSchema, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Checked, Segment};
+use super::input::{Checked, Height, Segment};
 use super::json::json;
 use super::lookup::{shown_now, visible_lines};
 use super::paging::limit;
@@ -49,7 +49,8 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[into_params(parameter_in = Query)]
 struct Blocks {
     /// Height of the first block. Default: 0.
-    from: Option<u64>,
+    #[param(value_type = Option<u64>)]
+    from: Option<Height>,
     /// Page size. Default: 20. A page ends early if its blocks hold many requests.
     #[param(minimum = 1, maximum = 100)]
     limit: Option<usize>,
@@ -73,7 +74,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     caller.see_all()?;
     let permit = caller.large()?;
     let limit = limit(query.limit, BLOCKS, BLOCKS_MAX)?;
-    let from = query.from.unwrap_or(0);
+    let from = query.from.map_or(0, |Height(from)| from);
     let client = caller.client();
     let last = from.saturating_add(limit as u64 - 1);
     let head = reach(&client, last.saturating_add(1)).await?;
@@ -101,7 +102,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
 #[utoipa::path(get, path = "/v1/blocks/{height}", tag = "chain",
     params(("height" = u64, Path, description = "Block height; the genesis block is 0.")),
     responses((status = 200, description = "The block and its requests.", body = BlockBody), Lookups))]
-async fn block(caller: Caller, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
+async fn block(caller: Caller, Checked(Path(Height(height))): Checked<Path<Height>>) -> Result<Response, Problem> {
     caller.see_all()?;
     let permit = caller.large()?;
     let client = caller.client();

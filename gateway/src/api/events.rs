@@ -28,7 +28,7 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::Checked;
+use super::input::{Checked, Height};
 use super::responses::Problems;
 use crate::app::App;
 use crate::caller::Caller;
@@ -57,7 +57,8 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[into_params(parameter_in = Query)]
 struct Subscription {
     /// Height of the first block to stream, at most the ledger's height plus 1. Default: new events only.
-    from: Option<u64>,
+    #[param(value_type = Option<u64>)]
+    from: Option<Height>,
     /// Stream only the events that concern this account.
     account: Option<String>,
     /// If false, stream only up to the ledger's current height, then send a `caught_up` event with that `height` and a
@@ -110,7 +111,7 @@ async fn subscribe(
     }
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
     let outage = app.events.outages();
-    let start = Start::find(&caller.client(), last, from).await?;
+    let start = Start::find(&caller.client(), last, from.map(|Height(from)| from)).await?;
     let reader = EventReader {
         head: app.events.listen(),
         feed: Arc::clone(&app.events),

@@ -107,6 +107,19 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     }
 }
 
+/// A block height in a path or a query: `120` or `block:120`.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(try_from = "String")]
+pub struct Height(pub u64);
+
+impl TryFrom<String> for Height {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        when::height(&text).map(Self).ok_or_else(|| format!("expected a block height such as 120, but got {text:?}"))
+    }
+}
+
 /// The body of a write that has no other fields. It may be omitted.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

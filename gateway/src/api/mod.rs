@@ -5,7 +5,7 @@
 //! [`write::Write`], and every lookup by id goes through [`lookup`].
 
 pub mod accounts;
-mod batch;
+pub mod batch;
 pub mod chain;
 mod controls;
 mod description;

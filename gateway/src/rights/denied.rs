@@ -37,7 +37,7 @@ pub enum Denied {
     #[error("the amounts total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
     StepsLimit(Money),
     /// A draw without an amount, by a token that has a limit.
-    #[error("your token has a limit per request, so a draw must state its amount")]
+    #[error("your token has a limit per request, so it cannot sweep; send a draw with an amount")]
     Sweep,
     /// The receipt of a request whose draws are redacted.
     #[error("this receipt would show sources of a draw that your token has no access to")]

@@ -283,15 +283,16 @@ async fn value_date_is_neither_far_ahead_nor_before_the_refunded_payment() {
     api.commit("/v1/holds", "held", &hold("a0", "a1", "5"));
     api.commit("/v1/holds/held/post", "captured", &json!({ "date": soon }));
     for (payment, early, date) in [
-        ("past", json!({ "date": "2020-05-31" }), "2020-06-01"),
-        ("held", json!({}), &soon),
-        ("captured", json!({}), &soon),
-        ("far", json!({}), &far),
+        ("past", "2020-05-31", "2020-06-01"),
+        ("held", "2020-06-01", &soon),
+        ("captured", "2020-06-01", &soon),
+        ("far", &soon, &far),
     ] {
         let path = format!("/v1/requests/{payment}/reverse");
         let id = format!("{payment}:back");
-        assert_doubted(&api, &path, &id, &with(early, "amount", "1"), &format!("date it {date} or later"));
+        assert_doubted(&api, &path, &id, &json!({ "amount": "1", "date": early }), &format!("date it {date} or later"));
         api.commit(&path, &id, &json!({ "amount": "1", "date": date }));
+        api.commit(&path, &format!("{payment}:undated"), &json!({ "amount": "1" }));
     }
 }
 

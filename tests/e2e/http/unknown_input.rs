@@ -102,6 +102,18 @@ async fn a_refused_write_leaves_its_key_free_and_a_recorded_one_still_returns_it
     assert_eq!(send("held", "/v1/transfers?commit=false", &[], &payment).code(), "bad_request");
     let batch = json!({ "transfers": [with(payment, "id", "row")] });
     assert_eq!(send("paid", "/v1/transfers/batch?commit=false", &[], &batch).code(), "bad_request");
+    assert_eq!(send("-", "/v1/transfers/batch", &[], &batch).json["results"][0]["duplicate"], false);
+    assert_eq!(send("-", "/v1/transfers/batch?commit=false", &[], &batch).json["results"][0]["duplicate"], true);
     assert_eq!(send("refund", "/v1/requests/paid/reverse?refund_amount=5", &[], &json!({})).code(), "bad_request");
     assert_eq!(api.get("/v1/requests/refund").status, 404);
+}
+
+#[tokio::test]
+async fn a_height_may_be_written_as_in_a_report() {
+    let api = Api::upgraded(Plan::new(1)).await;
+    for path in ["/v1/blocks/", "/v1/blocks?from=", "/v1/events?follow=false&from="] {
+        let [bare, named, wrong] =
+            ["0", "block:0", "x"].map(|height| api.get_as(&api.token, &format!("{path}{height}")));
+        assert_eq!((bare.status, named.status, wrong.status), (200, 200, 400), "{path}: {}", named.text);
+    }
 }

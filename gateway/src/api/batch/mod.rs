@@ -98,6 +98,26 @@ pub enum RowResult {
     Problem(Problem),
 }
 
+/// The batch's route.
+pub const PATH: &str = "/v1/transfers/batch";
+
+/// Why the router would refuse a batch. Only its body tells whether it is a retry, which must get its outcomes.
+#[derive(Clone, Debug)]
+pub struct Objection(pub String);
+
+impl Objection {
+    async fn unless_recorded(self, caller: &Caller, rows: &[Row<'_>]) -> Result<(), Problem> {
+        let ids: Vec<_> = rows.iter().filter_map(|row| request_id(&row.id).ok()).collect();
+        let mut query = FactsQuery::default();
+        query.entries = ids.iter().map(ToString::to_string).collect();
+        let facts = caller.client().facts(query, Freshness::Current).await?;
+        if !ids.is_empty() && ids.iter().all(|id| facts.entries.contains_key(id)) {
+            return Ok(());
+        }
+        Err(Problem::usage("bad_request", format!("{}. Then resend the batch with the same ids", self.0)))
+    }
+}
+
 /// Submit a batch of transfers.
 ///
 /// Each transfer has its own idempotency key and outcome. A 503 or 504 applies to the whole batch: resend it unchanged.
@@ -112,6 +132,7 @@ async fn batch(
 ) -> Result<Response, Problem> {
     // Acquire the permit before buffering the body.
     let permit = caller.large()?;
+    let objection = request.extensions().get::<Objection>().cloned();
     let body = Whole::read(request.into_body(), BATCH_BYTES_MAX).await?;
     let _turn = caller.batch(body.0.len()).await?;
     let Batch { transfers: rows } = body.json()?;
@@ -120,6 +141,9 @@ async fn batch(
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
+    if let Some(objection) = objection {
+        Box::pin(objection.unless_recorded(&caller, &rows)).await?;
+    }
     if mode.is_dry_run {
         let results = rehearse(&app, &caller, &rows).await?;
         Ok(json(&results, Some(permit)))
