@@ -20,6 +20,7 @@ pub fn first(record: &CsvRecord, row: &Row, format: &Format, asset: Asset) -> Op
     let own = || {
         split_amount(record, format, asset)
             .or_else(|| shifted_amount(record, format))
+            .or_else(|| other_currency(record, format, asset))
             .or_else(|| fragile_id(row, format))
             .or_else(|| far_date(row.date, &format.args))
     };
@@ -133,6 +134,17 @@ fn shifted_amount(record: &CsvRecord, Format { layout, args, .. }: &Format) -> O
     let message =
         format!("the row has two readings: the amount {amount}, or {next}, moved by a comma in an earlier cell");
     Some(bad_row(message, "put cells with a comma in quotes; if the row is right: --allow number-after-amount"))
+}
+
+/// A cell of an unknown column that is just the name of another currency. No list has every language's headings.
+fn other_currency(record: &CsvRecord, format: &Format, asset: Asset) -> Option<Failure> {
+    let is_other = |text: &str| currency::mentioned(text) == Some(text) && !currency::denotes(text, asset);
+    // Whole units may stand for any currency.
+    let (at, column) = format.layout.ignored.iter().find(|(at, _)| !asset.is_none() && is_other(record.value(*at)))?;
+    let message =
+        format!("the row would be paid in {asset}, but the column {column} has {}", quoted(record.value(*at)));
+    let hint = format!("if that column does not matter: --ignore-column {column}");
+    Some(Failure::usage("asset_mismatch", message).hint(hint))
 }
 
 /// An id that a spreadsheet would save as another one, under which the row would be paid again.

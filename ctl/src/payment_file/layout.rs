@@ -33,9 +33,9 @@ pub struct Layout {
     pub title_currency: Option<(u64, String)>,
     /// The account of `--from`.
     pub payer: Option<Account>,
-    /// The quoted headings of the unknown columns.
-    pub ignored: Vec<String>,
-    /// The refusal of the first of them whose heading suggests that it matters.
+    /// The positions and the quoted headings of the unknown columns that seem not to matter.
+    pub ignored: Vec<(usize, String)>,
+    /// The refusal of the first unknown column whose heading suggests that it matters.
     pub doubt: Option<Failure>,
     /// The positions of the columns without a heading, which must be empty because nothing says what they mean.
     untitled: Vec<usize>,
@@ -280,15 +280,13 @@ impl Layout {
             return;
         }
         let column = quoted(text);
-        if let (None, Some(subject)) = (&self.doubt, heading::suggestion(text)) {
-            let message = format!("the column {column} may hold {subject}, which bankctl would disregard");
-            let hint = format!(
-                "to pay every row whatever it says: --ignore-column {column}; if it is the date, the currency or an \
-                 account to use: --columns NAMES"
-            );
-            self.doubt = Some(at_line(line, bad_row(message, hint)));
-        }
-        self.ignored.push(column);
+        let Some(subject) = heading::suggestion(text) else { return self.ignored.push((at, column)) };
+        let message = format!("the column {column} may hold {subject}, which bankctl would disregard");
+        let hint = format!(
+            "remove the rows that must not be paid, and add --ignore-column {column}; if it is the date, the currency \
+             or an account to use: --columns NAMES"
+        );
+        self.doubt.get_or_insert_with(|| at_line(line, bad_row(message, hint)));
     }
 }
 

@@ -100,6 +100,7 @@ impl PaymentFile {
         for (line, title) in titles {
             notes.push(format!("note: line {line} is skipped as a title: {}", quoted(title.trim())));
         }
+        let ignored: Vec<_> = ignored.iter().map(|(_, heading)| heading.as_str()).collect();
         if !ignored.is_empty() {
             notes.push(format!("note: ignored columns: {}", raftbank_codec::excerpt(&ignored.join(", "), 500)));
         }

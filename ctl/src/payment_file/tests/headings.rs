@@ -20,12 +20,21 @@ fn unknown_column_is_refused_if_its_heading_suggests_that_it_matters() {
 }
 
 #[test]
-fn other_columns_are_ignored_whatever_they_hold() {
+fn other_columns_are_ignored() {
     let headings = "Department|Name|Employee|Cost centre|Business unit|Remarks|Invoice no|Fee|Hours|Update|Customer|#";
     for heading in headings.split('|') {
-        for cell in ["Sales", "cancelled", "USD", "c"] {
+        for cell in ["Sales", "cancelled", "EUR", "USD desk", "TOP", "c"] {
             pays(&[(&format!("from;to;amount;{heading}\na;b;1;{cell}\n"), "p:2 a b 1.00")]);
         }
+    }
+}
+
+#[test]
+fn unknown_column_must_not_name_another_currency() {
+    for heading in ["Code", "通貨"] {
+        let file = format!("from;to;amount;{heading}\na;b;1;USD\n");
+        refused(&file, &["line 2", "would be paid in EUR", "--ignore-column"]);
+        assert_eq!(read(&file, &format!("--ignore-column {heading}")).as_deref(), Ok("p:2 a b 1.00"));
     }
 }
 
