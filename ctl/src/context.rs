@@ -225,9 +225,10 @@ impl Context {
         Ok((context, calendar))
     }
 
-    /// [`Context::for_report`] for past balances, with their point in the chain. Current ones need no preparation.
+    /// [`Context::for_report`] for past balances, with their point in the chain. Current ones catch up by
+    /// themselves.
     pub async fn for_balances(&self, at: Option<&Moment>, local: LocalArg) -> Result<(Self, Option<When>), Failure> {
-        let Some(at) = at else { return Ok((self.clone(), None)) };
+        let Some(at) = at else { return Ok((if local.local { self.stale().await? } else { self.clone() }, None)) };
         let (context, calendar) = self.for_report(Some(at), local).await?;
         Ok((context, Some(calendar.until_now(at.on(&calendar)?))))
     }

@@ -78,8 +78,8 @@ fn swallowed_amount(words: &[OsString]) -> Option<String> {
     let (option, value) =
         pairs.rfind(|(option, value)| ["--memo", "--id", "--by"].contains(option) && is_amount(value))?;
     Some(format!(
-        "{value} is read as the value of {option}, which leaves no amount; is a variable empty? Write \
-         --amount {value}, or {option}={value}"
+        "{value} is read as the value of {option}, which leaves no amount; is a variable empty? If you mean that, \
+         write {option}={value}; otherwise give the amount with --amount"
     ))
 }
 

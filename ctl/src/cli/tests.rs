@@ -116,6 +116,15 @@ fn amount_has_two_forms_and_only_one_at_a_time() {
 }
 
 #[test]
+fn empty_variable_names_no_prefix_and_no_process() {
+    for line in ["transfer --batch rows.csv --id-prefix", "dev kill", "dev start"] {
+        let with = |value| super::parse(std::iter::once("bankctl").chain(line.split(' ')).chain([value])).map(drop);
+        with("n1").expect(line);
+        assert_eq!(with("").expect_err(line).exit_code(), 2, "{line}");
+    }
+}
+
+#[test]
 fn unknown_command_leads_nowhere_harmful() {
     for (word, advice) in [
         ("delete", "a ledger deletes nothing"),

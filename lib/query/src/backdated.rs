@@ -43,7 +43,7 @@ pub(crate) fn check(source: &impl Source, entry: &Entry, date: Day) -> Result<()
             if moved > balance.max(0) || is_sweep && moved != balance {
                 let message = format!(
                     "this {verb} would take {} from {account}, whose balance on {date} is {}, because a {verb} goes by \
-                     what is available now; use a transfer of a fixed amount, or leave out the date",
+                     what is available now; use a transfer of a fixed amount",
                     asset.tell(moved),
                     asset.tell(balance)
                 );

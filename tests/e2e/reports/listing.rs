@@ -138,8 +138,9 @@ async fn reports_of_an_isolated_node_fail_unless_they_are_local() {
     partition(&cluster, &[&[alone], &[leader, other]]).await.unwrap();
     cluster.ctl(leader).text(&["transfer", "a0", "a1", "7", "--date", "2020-11-30"]).unwrap();
 
-    let reports: [&[&str]; 11] = [
+    let reports: [&[&str]; 12] = [
         &["block", "latest"],
+        &["accounts"],
         &["totals", "a1"],
         &["totals", "a1", "--at", "2020-11-30"],
         &["turnover", "a1"],

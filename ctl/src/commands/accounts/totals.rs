@@ -36,10 +36,7 @@ pub struct TotalsArgs {
 
 pub async fn totals(context: &mut Context, args: TotalsArgs) -> Result<(), Failure> {
     let prefix = prefix(&args.prefix)?;
-    let (mut context, at) = context.for_balances(args.at.as_ref(), args.local).await?;
-    if at.is_none() && args.local.local {
-        context = context.stale().await?;
-    }
+    let (context, at) = context.for_balances(args.at.as_ref(), args.local).await?;
     let read = if at.is_some() || args.local.local {
         context.node.local_totals(&prefix, at, 0, progress("accounts")).await?
     } else {

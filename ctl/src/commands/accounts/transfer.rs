@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use raftbank_client::Form;
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep};
 use raftbank_ledger::Step;
@@ -63,6 +64,7 @@ pub struct TransferArgs {
     /// Give rows without an id the id PREFIX:LINE. If a row recorded by an earlier run has since been changed or
     /// removed, nothing is executed.
     #[arg(long, value_name = "PREFIX", requires = "batch", conflicts_with_all = ["from", "to", "amount"])]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     id_prefix: Option<String>,
     #[command(flatten)]
     reading: FileArgs,

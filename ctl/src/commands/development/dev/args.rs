@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use raftbank_client::money;
 use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
@@ -81,6 +82,7 @@ Examples:
     #[command(after_help = "Example:\n  bankctl dev kill n2 && bankctl dev start n2")]
     Kill {
         /// The node, or `relay`, `relay2`, …, `http`.
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: String,
         #[command(flatten)]
         dir: RunningDir,
@@ -89,6 +91,7 @@ Examples:
     #[command(after_help = "Example:\n  bankctl dev start n2 --dir bank")]
     Start {
         /// The node, or `relay`, `relay2`, …, `http`.
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
         node: String,
         #[command(flatten)]
         dir: RunningDir,
