@@ -6,7 +6,7 @@ use raftbank_consensus::{Index, Term};
 use raftbank_ledger::{Block, Day, Entry, Hash, Operation, Outcome, Request, RequestId};
 
 use super::effects::Effects;
-use super::time_zones::{local_day, offset_set_by};
+use super::time_zones::{local_day, may_be_by_clock, offset_set_by};
 
 /// A block in a leader's log.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ pub struct Recorded {
     pub digest: Option<Hash>,
     /// Its value date.
     pub date: Option<Day>,
-    /// The digest without that date, if it is the local day of a zone that the ledger has had.
+    /// The digest without that date, if a leader may have chosen it.
     pub undated_digest: Option<Hash>,
     /// Whether a client was told that its own submission created it.
     pub is_claimed: bool,
@@ -118,7 +118,10 @@ impl Blocks {
                 let Entry { request, outcome } = entry;
                 let is_local =
                     |(_, offset_s): &(u64, i32)| request.date == Some(local_day(block.header.time_ms, *offset_s));
-                let undated = self.zones.iter().any(is_local).then(|| Request { date: None, ..request.clone() });
+                let parent_ms = self.times.get(&block.header.previous).copied();
+                let is_chosen =
+                    self.zones.iter().any(is_local) || may_be_by_clock(request.date, block.header.time_ms, parent_ms);
+                let undated = is_chosen.then(|| Request { date: None, ..request.clone() });
                 for id in entry.ids() {
                     let is_own = *id == request.id;
                     let recorded = Recorded {

@@ -1,7 +1,7 @@
 //! An administrator keeps changing the ledger's time zone, mostly to one whose midnight is a moment away.
 //!
 //! - A payment without a value date gets the **local day** of its block, in a zone that was in force at some point
-//!   since it was first sent.
+//!   since it was first sent. While ledger time stands still ahead of the clocks, it gets an earlier day.
 //! - Only a day that has **ended** in such a zone is closed.
 //!
 //! That a retry stays a duplicate is checked for every seed: see [`super::answers`].
@@ -9,7 +9,8 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::NodeRequest;
-use raftbank_ledger::{Block, Day, Entry, Operation, Outcome, Request, RequestId, TIME_ZONE_KEY};
+use raftbank_ledger::{Block, Day, Entry, Header, Operation, Outcome, Request, RequestId, TIME_ZONE_KEY};
+use raftbank_node::FAR_AHEAD_MS;
 use raftbank_node::testing::offset_in_name;
 
 use super::event::Event;
@@ -59,10 +60,29 @@ pub fn local_day(time_ms: u64, offset_s: i32) -> Day {
     Day::of(time_ms.saturating_add_signed(offset_s * 1_000))
 }
 
+/// Whether a leader may have taken this date from its clocks, because ledger time stood still ahead of them.
+pub fn may_be_by_clock(date: Option<Day>, time_ms: u64, parent_ms: Option<u64>) -> bool {
+    parent_ms == Some(time_ms) && date.is_some_and(|date| date <= local_day(time_ms, i32::MAX))
+}
+
 impl World {
-    /// Whether clients must expect a zone: the administrator's, or one that a Byzantine member has set.
-    pub(super) fn may_have_time_zone(&self) -> bool {
-        self.time_zones.is_some() || !self.blocks.zones.is_empty()
+    /// Whether clients must expect the leader to choose dates: by the administrator's zone, by one that a Byzantine
+    /// member has set, or by clocks that have been far from ledger time.
+    pub(super) fn may_choose_dates(&self) -> bool {
+        self.time_zones.is_some() || !self.blocks.zones.is_empty() || self.has_had_wrong_clock()
+    }
+
+    pub(super) fn has_had_wrong_clock(&self) -> bool {
+        self.machines.iter().any(|machine| {
+            let mut offsets_ms = machine.past_clocks.iter().map(|(_, clock_ms)| *clock_ms).chain([machine.clock_ms]);
+            offsets_ms.any(|offset_ms| offset_ms.unsigned_abs() > FAR_AHEAD_MS / 2)
+        })
+    }
+
+    /// [`may_be_by_clock`] for an entry of a block. Under correct clocks, no date is.
+    pub(super) fn is_dated_by_clock(&self, date: Option<Day>, header: &Header) -> bool {
+        let parent_ms = self.blocks.times.get(&header.previous).copied();
+        self.has_had_wrong_clock() && may_be_by_clock(date, header.time_ms, parent_ms)
     }
 
     /// Sends a new zone to any node.
@@ -116,7 +136,7 @@ impl World {
                     }
                 }
                 let was_dated = request.date.is_some() && self.was_asked(entry, request.date);
-                if !request.operation.moves_money() || was_dated {
+                if !request.operation.moves_money() || was_dated || self.is_dated_by_clock(request.date, header) {
                     continue;
                 }
                 let is_local =

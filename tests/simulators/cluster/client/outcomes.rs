@@ -33,7 +33,7 @@ impl World {
                 return Ok(());
             }
             Some(NodeReply::Failed(error))
-                if self.may_have_time_zone()
+                if self.may_choose_dates()
                     && error.code == PERIOD_NOT_PAST
                     && matches!(command.task, Task::Write(_)) =>
             {

@@ -13,7 +13,7 @@ impl World {
             return Task::Read { request: requests::read(&mut self.kernel.rng, local, 1_000), linearizable: !local };
         }
         let level = self.level_of_write(at);
-        let may_have_zone = self.may_have_time_zone();
+        let may_get_date = self.may_choose_dates();
         let client = &mut self.clients[at];
         if let Some(open) = &client.open {
             return Task::Write(open.request.clone());
@@ -33,8 +33,8 @@ impl World {
             {
                 return Task::Reuse(Request { id: id.clone(), ..other });
             }
-            // With a time zone, a request without a date can be the same as one that has the local day.
-            let digest = |of: &Request| Request { date: of.date.filter(|_| !may_have_zone), ..of.clone() }.digest();
+            // A request without a date can be the same as one with a date that the leader may have chosen.
+            let digest = |of: &Request| Request { date: of.date.filter(|_| !may_get_date), ..of.clone() }.digest();
             if digest(&other) != digest(&request) {
                 return Task::Reuse(other);
             }
