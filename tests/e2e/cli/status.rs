@@ -92,7 +92,7 @@ fn status_shows_both_sides_of_a_partition_and_marks_hearsay() {
     eventually("a finding that is not an outage's", || text(&up, "status").contains("n1 is cut off, and the cluster"));
     eventually("doctor's warning", || text(&up, "doctor").contains("warning  cluster.tolerance"));
 
-    for read in ["totals a", "transfer alice bob 1 --dry-run"] {
+    for read in ["receipt nothing", "transfer alice bob 1 --dry-run"] {
         let error = run(&up, &format!("{read} --node n1 --timeout 1s")).stderr;
         assert!(!error.is_empty(), "{read} has no such flag");
         assert!(!String::from_utf8_lossy(&error).contains("--local"), "{read} has no such flag");

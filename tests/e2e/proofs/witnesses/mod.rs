@@ -200,7 +200,7 @@ async fn witnessed_proofs_verify_across_a_member_change() {
         ("/v1/consistency?old=18446744073709551615", 404),
         ("/v1/checkpoint?witnessed=yes", 400),
         ("/v1/checkpoint?Witnessed=true", 400),
-        ("/v1/accounts/a1?witnessed=true", 200),
+        ("/v1/accounts/a1?witnessed=true", 400),
     ] {
         assert_eq!(fixture.get(path).status, status, "{path}");
     }

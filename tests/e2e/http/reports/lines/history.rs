@@ -20,8 +20,10 @@ pub struct Expected {
     pub to: String,
     pub amount: u64,
     pub memo: String,
-    /// The values of `order` that find it: its own and the inherited ones.
+    /// The values of `order` that its page shows: its own and the inherited ones.
     pub orders: BTreeSet<String>,
+    /// The one that finds it: its own, or else the nearest inherited one.
+    pub order: Option<String>,
     /// The hold that it captures.
     pub captures: Option<String>,
     /// The payment or hold that it refunds.
@@ -50,7 +52,8 @@ impl History {
             let id = format!("r{number}");
             let mut after = history.clone();
             let order = (random.below(2) == 0).then(|| format!("order-{number}."));
-            let own = Expected { request: id.clone(), orders: order.iter().cloned().collect(), ..Expected::default() };
+            let orders = order.iter().cloned().collect();
+            let own = Expected { request: id.clone(), orders, order: order.clone(), ..Expected::default() };
             let (path, mut body) = match random.below(2) {
                 0 => single_verb(random.step(&history, &mut after, own)),
                 _ => {
@@ -90,6 +93,7 @@ impl Generator {
                 let id = after.open.remove(self.below(after.open.len()));
                 let held = after.holds[&id].clone();
                 line.orders.extend(held.orders);
+                line.order = line.order.or(held.order);
                 if self.below(6) == 0 {
                     after.voids.push(line);
                     return json!({ "op": "void", "hold": id });
@@ -114,6 +118,7 @@ impl Generator {
                     None => (&paid.request, paid.step, &paid.memo),
                 };
                 line.orders.extend(paid.orders.clone());
+                line.order = line.order.or_else(|| paid.order.clone());
                 line.from = paid.to.clone();
                 line.to = paid.from.clone();
                 line.amount = 1;

@@ -75,9 +75,9 @@ async fn all_readers_agree_on_a_random_history() {
     assert_payments_agree(&api, &history);
 
     for (number, order) in all.iter().flat_map(|line| &line.orders).collect::<BTreeSet<_>>().into_iter().enumerate() {
-        let tagged: Vec<_> = all.iter().filter(|line| line.orders.contains(order)).collect();
+        let tagged: Vec<_> = all.iter().filter(|line| line.order.as_ref() == Some(order)).collect();
         let requests = {
-            let voids = history.voids.iter().filter(|line| line.orders.contains(order));
+            let voids = history.voids.iter().filter(|line| line.order.as_ref() == Some(order));
             tagged.iter().copied().chain(voids).map(|line| &line.request).collect::<BTreeSet<_>>()
         };
         let whole_requests = rows(all.iter().filter(|line| requests.contains(&line.request)));
