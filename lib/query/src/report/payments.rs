@@ -171,10 +171,14 @@ pub fn other_requests(
     let heights = local_heights(source, bounds)?;
     let blocks = Bounds { start: heights.start, end: heights.end, days: None, ..bounds };
     let walk = Walk { source, candidates, bounds: blocks, by_date: false };
-    walk.run(SortKey::of(page.cursor), |key, _| {
+    walk.run(SortKey::of(page.cursor), |key, mention| {
         if budget.is_spent() || budget.is_full() {
             next = Some(key.cursor(0));
             return Ok(false);
+        }
+        // The key of an empty block names no request.
+        if mention.is_none() && matches!(candidates, Candidates::All) {
+            return budget.spend(1).map(|()| true);
         }
         let moved = Moved::read(source, key.position)?;
         budget.read(key.position, moved.related.len())?;

@@ -55,9 +55,10 @@ pub struct Walk<'a, S> {
 impl<'a, S: Source> Walk<'a, S> {
     /// Calls `each` for every key from `first` on, until it returns false.
     ///
-    /// A key comes without a mention if its request is listed under another day or lies outside the span. Yielding such
-    /// keys lets a page end among millions of them, and keeps either sequence from being read ahead of the other. Only
-    /// an account's mentions know their value date: otherwise the caller compares the entry's with the key's.
+    /// A key comes without a mention if its request is listed under another day or lies outside the span, or if its
+    /// block is empty. Yielding such keys lets a page end among millions of them, and keeps either sequence from being
+    /// read ahead of the other. Only an account's mentions know their value date: otherwise the caller compares the
+    /// entry's with the key's.
     #[inline]
     pub fn run(
         &self,

@@ -608,6 +608,24 @@ fn names_are_paged_across_segments() {
 }
 
 #[test]
+fn text_search_passes_over_empty_blocks() {
+    let mut chain = IndexedChain::begun();
+    for requests in
+        [vec![], vec![request("order-1", credit("alice", 1))], vec![], vec![request("order-2", open("zoe"))]]
+    {
+        chain.push(NOON, requests);
+    }
+    chain.push(NOON, Vec::new());
+    let view = chain.view();
+    let reader = reader(&view, (None, None));
+    let page = PaymentsPage { text: "order".to_owned(), limit: 1, ..PaymentsPage::default() };
+    let rows = |page| if let ReportRows::OtherRequests(rows) = page { rows } else { panic!("{page:?}") };
+    let others = reader.pages(ReportPart::OtherRequests(page.clone())).into_iter().flat_map(rows);
+    assert_eq!(others.map(|row| row.height).collect::<Vec<_>>(), [4]);
+    assert_eq!(reader.payments(page).into_iter().map(|row| row.request.id).collect::<Vec<_>>(), ["order-1"]);
+}
+
+#[test]
 fn page_beyond_the_head_is_refused() {
     let chain = IndexedChain::begun();
     let part = ReportPart::Accounts { after: None };
