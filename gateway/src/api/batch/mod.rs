@@ -114,7 +114,11 @@ impl Objection {
         if !ids.is_empty() && ids.iter().all(|id| facts.entries.contains_key(id)) {
             return Ok(());
         }
-        Err(Problem::usage("bad_request", format!("{}. Then resend the batch with the same ids", self.0)))
+        Err(self.problem())
+    }
+
+    fn problem(&self) -> Problem {
+        Problem::usage("bad_request", format!("{}. Then resend the batch with the same ids", self.0))
     }
 }
 
@@ -135,7 +139,7 @@ async fn batch(
     let objection = request.extensions().get::<Objection>().cloned();
     let body = Whole::read(request.into_body(), BATCH_BYTES_MAX).await?;
     let _turn = caller.batch(body.0.len()).await?;
-    let Batch { transfers: rows } = body.json()?;
+    let Batch { transfers: rows } = body.json().map_err(|own| objection.as_ref().map_or(own, Objection::problem))?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
         let why = format!("a batch must have 1 to {BATCH_MAX} transfers, but this one has {}", rows.len());
         return Err(Problem::usage("bad_batch", why));
