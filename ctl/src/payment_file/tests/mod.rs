@@ -163,7 +163,7 @@ fn mistyped_payment_is_never_skipped_as_a_title() {
 fn encoding_is_that_of_the_byte_order_mark_or_the_flag_or_else_utf_8() {
     let text = "a;b;1;x;café €\r\n";
     let expected = Ok("x a b 1.00 [café €]".to_owned());
-    let orders: [(fn(u16) -> [u8; 2], _); 2] = [(u16::to_le_bytes, "utf-16le"), (u16::to_be_bytes, "utf-16be")];
+    let orders = [(u16::to_le_bytes as fn(u16) -> [u8; 2], "utf-16le"), (u16::to_be_bytes, "utf-16be")];
     for (bytes, name) in orders {
         let encoded = |text: &str| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
         for flags in ["", "--encoding windows-1252"] {
