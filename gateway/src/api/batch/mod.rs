@@ -131,15 +131,17 @@ impl Objection {
 async fn batch(
     State(app): State<Arc<App>>,
     caller: Caller,
-    mode: Mode,
+    mode: Result<Mode, Problem>,
     request: extract::Request,
 ) -> Result<Response, Problem> {
+    let objection = request.extensions().get::<Objection>().cloned();
+    let first = |own: Problem| objection.as_ref().map_or(own, Objection::problem);
+    let mode = mode.map_err(first)?;
     // Acquire the permit before buffering the body.
     let permit = caller.large()?;
-    let objection = request.extensions().get::<Objection>().cloned();
     let body = Whole::read(request.into_body(), BATCH_BYTES_MAX).await?;
     let _turn = caller.batch(body.0.len()).await?;
-    let Batch { transfers: rows } = body.json().map_err(|own| objection.as_ref().map_or(own, Objection::problem))?;
+    let Batch { transfers: rows } = body.json().map_err(first)?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
         let why = format!("a batch must have 1 to {BATCH_MAX} transfers, but this one has {}", rows.len());
         return Err(Problem::usage("bad_batch", why));
