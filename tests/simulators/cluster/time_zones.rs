@@ -139,6 +139,10 @@ impl World {
                 if !request.operation.moves_money() || was_dated || self.is_dated_by_clock(request.date, header) {
                     continue;
                 }
+                // A payment stays undated if its day is closed, and the clocks may show such a day.
+                if request.date.is_none() && self.is_dated_by_clock(latest_closed, header) {
+                    continue;
+                }
                 let is_local =
                     |day: &Option<Day>| *day == request.date || request.date.is_none() && *day <= latest_closed;
                 if !days.iter().any(is_local) {
