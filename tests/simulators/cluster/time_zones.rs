@@ -1,7 +1,7 @@
 //! An administrator keeps changing the ledger's time zone, mostly to one whose midnight is a moment away.
 //!
 //! - A payment without a value date gets the **local day** of its block, in a zone that was in force at some point
-//!   since it was first sent. While ledger time stands still ahead of the clocks, it gets an earlier day.
+//!   since it was first sent. While ledger time stands still ahead of the clocks, it gets the day that one shows.
 //! - Only a day that has **ended** in such a zone is closed.
 //!
 //! That a retry stays a duplicate is checked for every seed: see [`super::answers`].
@@ -72,17 +72,32 @@ impl World {
         self.time_zones.is_some() || !self.blocks.zones.is_empty() || self.has_had_wrong_clock()
     }
 
-    pub(super) fn has_had_wrong_clock(&self) -> bool {
-        self.machines.iter().any(|machine| {
-            let mut offsets_ms = machine.past_clocks.iter().map(|(_, clock_ms)| *clock_ms).chain([machine.clock_ms]);
-            offsets_ms.any(|offset_ms| offset_ms.unsigned_abs() > FAR_AHEAD_MS / 2)
-        })
+    fn has_had_wrong_clock(&self) -> bool {
+        self.clock_offsets_ms().any(|offset_ms| offset_ms.unsigned_abs() > FAR_AHEAD_MS / 2)
     }
 
-    /// [`may_be_by_clock`] for an entry of a block. Under correct clocks, no date is.
+    /// Every offset that a machine's clock has had.
+    fn clock_offsets_ms(&self) -> impl Iterator<Item = i64> {
+        let past = self.machines.iter().flat_map(|machine| &machine.past_clocks).map(|(_, clock_ms)| *clock_ms);
+        past.chain(self.machines.iter().map(|machine| machine.clock_ms))
+    }
+
+    /// The first and the last reading of each clock that has been far behind a block which left ledger time unchanged.
+    /// A run is shorter than a day, so these cover every day that such a clock has shown.
+    fn times_behind_ms(&self, header: &Header) -> Vec<u64> {
+        if self.blocks.times.get(&header.previous) != Some(&header.time_ms) {
+            return Vec::new();
+        }
+        let starts_ms = self.clock_offsets_ms().map(|offset_ms| START_MS.saturating_add_signed(offset_ms));
+        let behind = starts_ms.filter(|start_ms| start_ms + FAR_AHEAD_MS < header.time_ms);
+        behind.flat_map(|start_ms| [start_ms, start_ms + self.kernel.now_us / 1_000]).collect()
+    }
+
+    /// Whether a leader without a time zone may have taken this date from the clocks. A traitor can report any clock.
     pub(super) fn is_dated_by_clock(&self, date: Option<Day>, header: &Header) -> bool {
-        let parent_ms = self.blocks.times.get(&header.previous).copied();
-        self.has_had_wrong_clock() && may_be_by_clock(date, header.time_ms, parent_ms)
+        let times_ms = self.times_behind_ms(header);
+        let is_shown = times_ms.iter().any(|time_ms| date == Some(Day::of(*time_ms)));
+        is_shown || self.liar.is_some() && !times_ms.is_empty() && date.is_some_and(|day| day < Day::of(header.time_ms))
     }
 
     /// Sends a new zone to any node.
@@ -127,8 +142,9 @@ impl World {
                 let changes = &self.blocks.zones;
                 let offset_at = |height| changes.iter().rfind(|(set, _)| *set <= height).map(|(_, offset_s)| *offset_s);
                 let later = changes.iter().map(|(set, _)| *set).filter(|set| (*sent..header.height).contains(set));
-                let offsets = later.chain([*sent]).map(offset_at);
-                let days: Vec<_> = offsets.map(|offset_s| Some(local_day(header.time_ms, offset_s?))).collect();
+                let offsets: Vec<_> = later.chain([*sent]).map(offset_at).collect();
+                let mut days: Vec<_> =
+                    offsets.iter().map(|offset_s| Some(local_day(header.time_ms, (*offset_s)?))).collect();
                 if let (Operation::ClosePeriod { through }, Outcome::Committed) = (&request.operation, outcome) {
                     latest_closed = latest_closed.max(Some(*through));
                     if days.iter().all(|day| day.is_some_and(|day| day <= *through)) {
@@ -136,13 +152,13 @@ impl World {
                     }
                 }
                 let was_dated = request.date.is_some() && self.was_asked(entry, request.date);
-                if !request.operation.moves_money() || was_dated || self.is_dated_by_clock(request.date, header) {
+                if !request.operation.moves_money() || was_dated {
                     continue;
                 }
-                // A payment stays undated if its day is closed, and the clocks may show such a day.
-                if request.date.is_none() && self.is_dated_by_clock(latest_closed, header) {
-                    continue;
+                for time_ms in self.times_behind_ms(header) {
+                    days.extend(offsets.iter().map(|offset_s| Some(local_day(time_ms, offset_s.unwrap_or(0)))));
                 }
+                // A payment stays undated if its day is closed.
                 let is_local =
                     |day: &Option<Day>| *day == request.date || request.date.is_none() && *day <= latest_closed;
                 if !days.iter().any(is_local) {
