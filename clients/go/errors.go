@@ -13,8 +13,8 @@ const (
 	// NotExecuted means that this call had no effect. Retry later with the same id. It does not resolve an earlier
 	// [Unknown].
 	NotExecuted Kind = "not executed"
-	// IDReused means that the id belongs to a different request. Do not retry with a new id: that request may have
-	// paid the order. [errors.Is] also counts it as [WrongUsage].
+	// IDReused means that the id belongs to a different request. Use a new id only if the message says so, because
+	// that request may have paid the order. [errors.Is] also counts it as [WrongUsage].
 	IDReused Kind = "id reused"
 	// WrongUsage means that this call had no effect and must be corrected: the input or the token is invalid, or its
 	// target does not exist.

@@ -61,6 +61,6 @@ class WrongUsage(BankError):
 class IdReused(WrongUsage):
     """The id was already used for a different request, such as the same order with another amount. Fix the caller.
 
-    This call had no effect, but do not treat it as declined or retry with a new id: the earlier request may have paid
-    the order. `Bank.request` returns that request.
+    This call had no effect, but do not treat it as declined, and use a new id only if the message says so: the earlier
+    request may have paid the order. `Bank.request` returns that request.
     """

@@ -56,7 +56,10 @@ export class WrongUsage extends BankError {
   override readonly name: "WrongUsage" | "IdReused" = "WrongUsage";
 }
 
-/** The id belongs to a different request. Do not retry with a new id: that request may have paid the order. */
+/**
+ * The id belongs to a different request. Use a new id only if the message says so, because that request may have paid
+ * the order.
+ */
 export class IdReused extends WrongUsage {
   override readonly name = "IdReused";
 }

@@ -1,6 +1,9 @@
 package raftbank;
 
-/** The id belongs to a different request. Do not retry with a new id: that request may have paid the order. */
+/**
+ * The id belongs to a different request. Use a new id only if the message says so, because that request may have paid
+ * the order.
+ */
 public final class IdReusedException extends WrongUsageException {
   private static final long serialVersionUID = 1;
 
