@@ -20,6 +20,7 @@ use crate::blocks::pipeline::{Proposal, Waiters};
 use crate::blocks::queue::Draft;
 use crate::membership::roster::roster;
 use crate::node::Node;
+use crate::peers::clock::SKEW_MS_MAX;
 
 /// How far a block's time may be moved past the leader's clock, to keep it apart from the block before.
 const NUDGE_MS_MAX: u64 = 1_000;
@@ -101,7 +102,9 @@ impl Node {
         let adjustments = Adjustments { remainders: &positions, default_date: self.default_date(clock_ms) };
         // In a block that leaves ledger time where it is, an earlier date would pass for one that the leader chose.
         let next_ms = self.chain.newest_time_ms() + 1;
-        let must_advance = next_ms <= clock_ms + NUDGE_MS_MAX && requests.iter().any(|request| request.date.is_some());
+        let allowed_ms = self.peers.quorum_clock_ms(&self.cx).map_or(0, |reached_ms| reached_ms + SKEW_MS_MAX);
+        let must_advance =
+            next_ms <= allowed_ms.min(clock_ms + NUDGE_MS_MAX) && requests.iter().any(|request| request.date.is_some());
         let time_ms = if must_advance { clock_ms.max(next_ms) } else { clock_ms };
         let mut executed = state.execute_adjusted(&fetched, &parents, requests, adjustments, time_ms);
         let reductions = BTreeMap::from_iter(std::mem::take(&mut executed.reductions));

@@ -1,5 +1,6 @@
 //! Wrong and jumping wall clocks: their effect on block timestamps, and on availability.
 
+use super::cluster::request;
 use super::*;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -34,6 +35,21 @@ fn finding(cluster: &mut Cluster, at: usize, check: &str) -> Option<String> {
 
 /// Cluster sizes with more than one clock, each with none or the tolerable number of members down.
 const SIZES: [(usize, usize); 6] = [(2, 0), (3, 0), (3, 1), (4, 1), (5, 0), (5, 2)];
+
+#[test]
+fn dated_payment_does_not_move_a_timestamp_past_the_leeway() {
+    let (mut cluster, leader) = setup(3, 0);
+    cluster.skew_ms[leader] = HOUR_MS;
+    let sent_ms = cluster.true_ms();
+    let height = cluster.node(leader).state().tip().height;
+    for (id, date) in [("first", None), ("dated", Some(raftbank_ledger::Day::of(sent_ms)))] {
+        let request = request(id, credit("alice", 1)).dated(date).unwrap().encode();
+        cluster.send(leader, NodeRequest::Write { request, by: String::new(), timeout_ms: 3_000 });
+    }
+    cluster.run_ms(100);
+    let tip = cluster.node(leader).state().tip();
+    assert_eq!((tip.height, tip.time_ms), (height + 2, sent_ms + LEEWAY_MS));
+}
 
 #[test]
 #[ignore = "slow"]
