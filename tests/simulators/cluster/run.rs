@@ -246,7 +246,7 @@ impl World {
         let has_zone = chain.iter().flat_map(|block| &block.entries).any(|entry| offset_set_by(entry).is_some());
         for block in chain {
             for entry in block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c')) {
-                let is_chosen = has_zone || self.is_dated_by_clock(entry.request.date, &block.header);
+                let is_chosen = has_zone || self.is_dated_by_clock(entry.request.date, chain, &block.header);
                 let is_asked = self.was_asked(entry, entry.request.date) || is_chosen && self.was_asked(entry, None);
                 if !is_asked {
                     violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);

@@ -84,8 +84,10 @@ impl World {
 
     /// The first and the last reading of each clock that has been far behind a block which left ledger time unchanged.
     /// A run is shorter than a day, so these cover every day that such a clock has shown.
-    fn times_behind_ms(&self, header: &Header) -> Vec<u64> {
-        if self.blocks.times.get(&header.previous) != Some(&header.time_ms) {
+    fn times_behind_ms(&self, chain: &[Block], header: &Header) -> Vec<u64> {
+        // Taken from the chain, because the observer does not see the blocks that a traitor makes up.
+        let at = chain.partition_point(|block| block.header.height < header.height);
+        if chain[..at].last().is_none_or(|parent| parent.header.time_ms != header.time_ms) {
             return Vec::new();
         }
         let starts_ms = self.clock_offsets_ms().map(|offset_ms| START_MS.saturating_add_signed(offset_ms));
@@ -94,8 +96,8 @@ impl World {
     }
 
     /// Whether a leader without a time zone may have taken this date from the clocks. A traitor can report any clock.
-    pub(super) fn is_dated_by_clock(&self, date: Option<Day>, header: &Header) -> bool {
-        let times_ms = self.times_behind_ms(header);
+    pub(super) fn is_dated_by_clock(&self, date: Option<Day>, chain: &[Block], header: &Header) -> bool {
+        let times_ms = self.times_behind_ms(chain, header);
         let is_shown = times_ms.iter().any(|time_ms| date == Some(Day::of(*time_ms)));
         is_shown || self.liar.is_some() && !times_ms.is_empty() && date.is_some_and(|day| day < Day::of(header.time_ms))
     }
@@ -155,7 +157,7 @@ impl World {
                 if !request.operation.moves_money() || was_dated {
                     continue;
                 }
-                for time_ms in self.times_behind_ms(header) {
+                for time_ms in self.times_behind_ms(blocks, header) {
                     days.extend(offsets.iter().map(|offset_s| Some(local_day(time_ms, offset_s.unwrap_or(0)))));
                 }
                 // A payment stays undated if its day is closed.
