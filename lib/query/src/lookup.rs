@@ -17,7 +17,7 @@ const REPLY_BYTES: usize = 1 << 20;
 pub struct DetailIds<'a> {
     /// The hold that was asked for, or that a single post or void names. If that was refused, it may not exist.
     pub hold: Option<&'a RequestId>,
-    /// That hold, and those that the request captured.
+    /// That hold, and those that the request placed or captured.
     pub holds: BTreeSet<RequestId>,
     /// The request's own id, if it was asked for and can be refunded.
     pub payment: Option<&'a RequestId>,
@@ -25,13 +25,14 @@ pub struct DetailIds<'a> {
 
 impl<'a> DetailIds<'a> {
     /// `wanted` is the id under which the entry was found.
-    pub fn of(Entry { request, outcome }: &'a Entry, wanted: &'a RequestId) -> Self {
+    pub fn of(entry @ Entry { request, outcome }: &'a Entry, wanted: &'a RequestId) -> Self {
         let places_it =
             *wanted != request.id || request.operation.single_step().is_some_and(|step| step.kind == LineKind::Hold);
         let hold = request.operation.ended_hold_of_single_verb().or(places_it.then_some(wanted));
         let original = (*outcome == Outcome::Committed && *wanted == request.id).then(|| Original::of(request));
         let parts = original.as_ref().map_or_else(Vec::new, |original| original.refundable(None));
-        let holds = parts.iter().filter_map(|(_, part)| part.hold()).chain(hold).cloned().collect();
+        let placed = entry.ids().filter(|id| original.is_some() && *id != wanted);
+        let holds = parts.iter().filter_map(|(_, part)| part.hold()).chain(placed).chain(hold).cloned().collect();
         Self { hold, holds, payment: (!parts.is_empty()).then_some(wanted) }
     }
 }

@@ -18,7 +18,7 @@ use crate::{PaidPart, are_funders_repaid, headline_amounts, main_line, principal
 #[derive(Debug)]
 pub struct Summary {
     /// Its amount in each asset, as [`headline_amounts`] defines it. Empty if it has no lines. A hold counts with what
-    /// it has captured and still holds.
+    /// it has captured and still holds. One that was released without a capture counts only if there is nothing else.
     pub amounts: Vec<Money>,
     /// How much of that has moved, and so can be refunded. An asset with nothing is left out, as in `refunded`.
     pub paid: Vec<Money>,
@@ -37,7 +37,7 @@ pub struct Summary {
     /// Whether it committed and adds nothing to other rows of a list: it moved no money, and every hold that it placed
     /// has ended in captures, which are rows of their own.
     pub is_redundant: bool,
-    /// The requests that have ended the holds that it placed.
+    /// The requests that have ended the holds that its amount counts.
     pub ended_by: Vec<RequestId>,
 }
 
@@ -60,6 +60,11 @@ impl Summary {
         let nothing = Progress::default();
         let progress = if is_committed { progress } else { &nothing };
         let mut principal = principal_lines(lines);
+        let is_released =
+            |line: &EntryLine<'_>| progress.placed(line).is_some_and(|hold| !hold.is_open() && hold.posted == 0);
+        if !principal.iter().all(is_released) {
+            principal.retain(|line| !is_released(line));
+        }
         for line in &mut principal {
             line.amount = progress.placed(line).map_or(line.amount, hold_amount);
         }
@@ -72,7 +77,8 @@ impl Summary {
         };
 
         // An open hold comes first, because it still needs action.
-        let open = principal.iter().filter_map(|line| progress.placed(line)).find(|hold| hold.is_open());
+        let holds = || principal.iter().filter_map(|line| progress.placed(line));
+        let open = holds().find(|hold| hold.is_open());
         let state = if !is_committed {
             State::Declined
         } else if parts.iter().any(|part| part.left < part.paid) {
@@ -82,16 +88,17 @@ impl Summary {
             State::FutureDated
         } else {
             match (open.or_else(|| progress.placed(main?)), main.map(|line| line.kind)) {
-                (Some(hold), _) => State::of_hold(hold),
+                (Some(hold), _) => match State::of_hold(hold) {
+                    State::Pending if holds().any(|other| other.posted > 0) => State::PartlyCaptured,
+                    state => state,
+                },
                 (None, Some(LineKind::Void)) => State::Voided,
                 (None, Some(kind)) if kind.captures() => State::Captured,
                 _ => State::Completed,
             }
         };
 
-        let is_live = |line: &EntryLine<'_>| {
-            line.moved || progress.placed(line).is_some_and(|hold| hold.is_open() || hold.posted == 0)
-        };
+        let is_live = lines.iter().any(|line| line.moved) || holds().any(|hold| hold.is_open() || hold.posted == 0);
         let rest = |(line, part): (&EntryLine<'_>, &PaidPart<'_>)| {
             Some((Money { amount: Amount::new(part.left).ok()?, ..line.amount }, line.accounts().map(Clone::clone)))
         };
@@ -109,8 +116,8 @@ impl Summary {
             main: main.and_then(|main| {
                 lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts())
             }),
-            is_redundant: is_committed && !lines.iter().any(is_live),
-            ended_by: lines.iter().filter_map(|line| progress.placed(line)?.ended_by.clone()).collect(),
+            is_redundant: is_committed && !is_live,
+            ended_by: holds().filter_map(|hold| hold.ended_by.clone()).collect(),
         }
     }
 }

@@ -12,7 +12,7 @@ pub enum State {
     Pending,
     /// An open hold that a second person must capture.
     AwaitingApproval,
-    /// An open hold that has a capture.
+    /// An open hold, if it has a capture or another hold of its transaction does.
     PartlyCaptured,
     /// A capture, or a hold that has ended after one.
     Captured,

@@ -27,6 +27,9 @@ async fn events_pass_a_block_that_expires_and_refunds_a_hold() -> Result<()> {
     let (events, _) = api.poll(&api.token, "from=3", None);
     assert_eq!(events.iter().map(|event| &event["verb"]).collect::<Vec<_>>(), ["expire", "reverse"]);
     assert_eq!(events[1]["movements"][0]["memo"], "room");
+    let page =
+        api.gateway.ask("", "GET /block?height=3", &[("cookie", &format!("raftbank={}", api.token))], None)?.text;
+    assert!(page.contains("0.20 EUR released"), "{page}");
     Ok(())
 }
 

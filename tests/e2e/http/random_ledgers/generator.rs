@@ -39,6 +39,7 @@ pub fn random_ledger(seed: u64, size: Size) -> Result<Chain> {
         // Their holds last a few milliseconds.
         chain.push(requests_of(block), chain.time_ms() + 1)?;
     }
+    super::carts::add(&mut chain, seed)?;
     chain.expire_all()?;
     Ok(chain)
 }

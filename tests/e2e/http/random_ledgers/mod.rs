@@ -1,5 +1,6 @@
 //! Whatever the ledger accepts can be read back: random ledgers are read to their end, and compared with their blocks.
 
+mod carts;
 mod chain;
 mod directed;
 mod generator;

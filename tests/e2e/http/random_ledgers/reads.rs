@@ -93,6 +93,7 @@ impl Reader<'_> {
         let id = &entry.request.id;
         let found = self.get(&format!("/v1/requests/{id}"))?;
         ensure!(found["height"] == height && found["outcome"] == entry.outcome.code(), "{found}");
+        super::carts::check(self.chain, entry, &found)?;
 
         // A hold that the request placed stands for all of its captures, whichever request made them.
         let mut sums = BTreeMap::<String, Balance>::new();
