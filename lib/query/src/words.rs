@@ -1,7 +1,8 @@
 //! The text of a search: found as a whole, or else word by word.
 //!
-//! A word is found in a text, as an amount (see [`Decimal`]), as an asset's code, or as a `key:value` pair of metadata.
-//! Double quotes make one word of several. An amount may have a currency sign, and a reference may start with `#`.
+//! A word is found in a text, as an amount (see [`Decimal`]), as an asset's code, or as a pair of metadata, written
+//! `key:value`, `key=value` or as two words. Double quotes make one word of several. An amount may have a sign, a currency
+//! sign or an asset's code, and a reference may start with `#`.
 
 use raftbank_ledger::Money;
 
@@ -26,9 +27,12 @@ struct Term {
     /// In lower case.
     text: String,
     amounts: Vec<Decimal>,
+    /// The `eur` of `15.07eur`.
+    code: String,
     /// Found only between other characters than letters and digits: a short number occurs in most random ids.
     is_number: bool,
-    may_be_asset: bool,
+    /// It is one of several words, so it may be an asset's code or a key of metadata.
+    may_be_label: bool,
     /// The `3002` of `#3002`. Ids and metadata have the reference without its sign.
     reference: Option<Box<Term>>,
 }
@@ -50,7 +54,7 @@ impl Words {
         }
         let word = |word: &&str| {
             let is_number = word.bytes().all(|byte| byte.is_ascii_digit());
-            Term { is_number, may_be_asset: words.len() > 1, ..Term::new(word) }
+            Term { is_number, may_be_label: words.len() > 1, ..Term::new(word) }
         };
         Self { terms: [Term::new(&text)].into_iter().chain(words.iter().map(word)).collect() }
     }
@@ -87,11 +91,12 @@ impl Hits<'_> {
         self.mark(|term| term.occurs_in(lower.as_deref().unwrap_or(text)));
     }
 
-    /// Looks for a pair of metadata as `key:value`.
+    /// Looks for a pair of metadata.
     pub fn pair(&mut self, key: &str, value: &str) {
         self.mark(|term| {
-            let wanted = term.text.split_once(':');
+            let wanted = term.text.split_once([':', '=']);
             wanted.is_some_and(|wanted| key.to_lowercase() == wanted.0 && value.to_lowercase() == wanted.1)
+                || term.may_be_label && key.to_lowercase() == term.text
                 || term.reference.as_ref().is_some_and(|reference| reference.occurs_in(&value.to_lowercase()))
         });
     }
@@ -100,7 +105,7 @@ impl Hits<'_> {
     pub fn money(&mut self, money: Money) {
         self.mark(|term| {
             term.amounts.iter().any(|amount| amount.spells(money)) && term.admits_asset(money.asset.code())
-                || term.may_be_asset && money.asset.code().eq_ignore_ascii_case(&term.text)
+                || term.may_be_label && money.asset.code().eq_ignore_ascii_case(&term.text)
         });
     }
 
@@ -115,22 +120,28 @@ impl Hits<'_> {
 
 impl Term {
     fn new(text: &str) -> Self {
-        let number = text.strip_prefix(CURRENCY_SIGNS).or(text.strip_suffix(CURRENCY_SIGNS)).map_or(text, str::trim);
+        // Lists show a refund or a withdrawal with a minus, but every recorded amount is positive.
+        let unsigned = text.strip_prefix(['-', '−', '+']).unwrap_or(text);
+        let (number, code) = unsigned.split_at(unsigned.trim_end_matches(|c: char| c.is_ascii_alphabetic()).len());
+        let number =
+            number.strip_prefix(CURRENCY_SIGNS).or(number.strip_suffix(CURRENCY_SIGNS)).map_or(number, str::trim);
         let reference = text.strip_prefix('#').filter(|rest| rest.starts_with(char::is_alphanumeric)).map(|rest| {
             Box::new(Self { is_number: rest.bytes().all(|byte| byte.is_ascii_digit()), ..Self::new(rest) })
         });
         Self {
             text: text.to_owned(),
             amounts: Decimal::readings(number).collect(),
+            code: code.to_owned(),
             reference,
             is_number: false,
-            may_be_asset: false,
+            may_be_label: false,
         }
     }
 
     fn admits_asset(&self, code: &str) -> bool {
         let mut signs = self.text.matches(CURRENCY_SIGNS);
-        signs.all(|sign| KNOWN_SIGNS.iter().all(|(known, own)| *known != code || own.contains(sign)))
+        (self.code.is_empty() || code.eq_ignore_ascii_case(&self.code))
+            && signs.all(|sign| KNOWN_SIGNS.iter().all(|(known, own)| *known != code || own.contains(sign)))
     }
 
     /// `text` is ASCII, or in lower case.
@@ -190,12 +201,13 @@ mod tests {
 
     #[test]
     fn amounts_are_found_as_printed_and_as_typed() {
-        for text in ["15.07", "15,07", "15.07 EUR", "eur 15.07", "tent 15.07"] {
+        for text in ["15.07", "15,07", "15.07 EUR", "eur 15.07", "tent 15.07", "15.07EUR", "-15.07", "−15.07 EUR"] {
             assert!(finds(text, "15.07", "EUR"), "{text}");
             assert!(!finds(text, "15.70", "EUR"), "{text}");
         }
         assert!(finds("1,500.00", "1500.00", "EUR"));
         assert!(finds("1,500 JPY", "1500", "JPY"));
+        assert!(!finds("15.07USD", "15.07", "EUR"));
         assert!(!finds("15.07 USD", "15.07", "EUR"));
         assert!(!finds("1,500", "1.50", "EUR"));
         assert!(!finds("EUR", "1.00", "EUR"));
@@ -203,10 +215,17 @@ mod tests {
 
     #[test]
     fn a_pair_needs_its_key_and_its_whole_value() {
-        for text in ["order:ORD-101388", "ORDER:ord-101388 tent", "name:ada king", "\"name:Ada King\" tent"] {
+        for text in [
+            "order:ORD-101388",
+            "ORDER:ord-101388 tent",
+            "name:ada king",
+            "\"name:Ada King\" tent",
+            "order=ORD-101388",
+            "order ORD-101388",
+        ] {
             assert!(finds(text, "1.00", "EUR"), "{text}");
         }
-        for text in ["order:ORD-1013", "name:ORD-101388", "order:"] {
+        for text in ["order:ORD-1013", "name:ORD-101388", "order:", "order", "name=ORD-101388", "order ORD-7"] {
             assert!(!finds(text, "1.00", "EUR"), "{text}");
         }
     }
