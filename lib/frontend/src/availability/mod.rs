@@ -238,6 +238,10 @@ impl Evidence<'_> {
         let mut outlook = match tolerance {
             _ if needs_full_voter => "Payments can stop at any moment.".to_owned(),
             0 if voters == 1 => "It is the only voter, so its failure would stop payments.".to_owned(),
+            // Missing links leave it to chance whether an election succeeds.
+            0 if working.len() > report.quorum() && spare_relays(&report).is_none_or(|(spare, _)| spare > 0) => {
+                "One more failure could stop payments.".to_owned()
+            }
             0 => "One more failure would stop payments.".to_owned(),
             _ if impaired.is_empty() => format!("{tolerance} of the {voters} voters can fail."),
             _ => format!("{} can fail.", counted(tolerance, "more voter")),

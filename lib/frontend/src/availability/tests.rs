@@ -109,7 +109,7 @@ fn follower_passes_on_what_only_the_leader_knows() {
     let verdict = Verdict::of(&[informed(Condition::Behind, |report| report.is_stalled = true)], &[]);
     assert_eq!(verdict.availability, Availability::Unavailable);
     let verdict = Verdict::of(&[informed(Condition::Working, |report| report.members[2].unheard = vec![2])], &[]);
-    assert_eq!(verdict.explanation, "n1 leads. n3 does not hear n2. One more failure would stop payments.");
+    assert_eq!(verdict.explanation, "n1 leads. n3 does not hear n2. One more failure could stop payments.");
 }
 
 #[test]
