@@ -123,13 +123,13 @@ impl App {
         self.read_barrier.pass(self.read_barrier.join(), &self.client).await
     }
 
-    /// The verdict of the nodes that have responded, each with its index in `nodes`.
-    pub async fn verdict(&self, responses: &[(usize, NodeView)]) -> Verdict {
+    /// The verdict of the nodes that have responded, each with its index in `nodes`, and the names of the stopped ones.
+    pub async fn verdict(&self, responses: &[(usize, NodeView)]) -> (Verdict, Vec<String>) {
         let silent = (0..self.nodes.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
         let stopped = stopped_nodes(silent.map(|at| self.nodes[at].0.clone()).collect()).await;
         let mut nodes: Vec<_> = responses.iter().map(|(_, node)| node.clone()).collect();
         nodes.retain(|node| self.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id));
-        Verdict::of(&nodes, &stopped)
+        (Verdict::of(&nodes, &stopped), stopped)
     }
 
     /// The ledger's calendar for a page of the web UI. The status page must open in an outage, so without a prompt

@@ -230,6 +230,8 @@ impl IntoResponse for Problem {
         if matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
+        // For a browser, the web UI draws it as a page.
+        response.extensions_mut().insert(self);
         response
     }
 }

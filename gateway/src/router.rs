@@ -6,9 +6,9 @@ use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use axum::Router;
-use axum::extract::{Request, State};
-use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
-use axum::http::{HeaderValue, StatusCode, Version};
+use axum::extract::Request;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use axum::http::{HeaderValue, StatusCode, Uri, Version};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::FutureExt;
@@ -65,6 +65,12 @@ impl Routes {
         let start = Instant::now();
         let operation = self.operations.find(request.method(), request.uri().path());
         request.extensions_mut().insert(Peer(peer));
+        let mut page = None;
+        if operation.is_none() && !request.uri().path().starts_with("/v1/") && ui::is_browser(request.headers()) {
+            let (parts, body) = request.into_parts();
+            page = Some(Box::new(parts.clone()));
+            request = Request::from_parts(parts, body);
+        }
         let follower = &self.app.token_follower;
         let secret = if follower.is_current() { None } else { secret_of(&request) };
         let mismatch = match request.headers().get(identity::HEADER) {
@@ -79,6 +85,9 @@ impl Routes {
                 Box::pin(follower.guard(&secret, is_read, self.handle(operation, request))).await.into_response()
             }
         };
+        if let Some(parts) = page {
+            response = Box::pin(ui::present(&self.app, *parts, response)).await;
+        }
         if let Some(id) = self.identity.get(&self.app.client) {
             response.headers_mut().insert(identity::HEADER, id.clone());
         }
@@ -103,15 +112,8 @@ impl Routes {
     }
 }
 
-/// A page for a browser that has mistyped an address of the web UI, and JSON for any other client.
-async fn not_found(State(app): State<Arc<App>>, request: Request) -> Response {
-    let (parts, _) = request.into_parts();
-    let accept = parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let is_browser = accept.contains("text/html") || ui::shared::session::secret(&parts.headers).is_some();
-    if is_browser && !parts.uri.path().starts_with("/v1/") {
-        return ui::not_found(&app, parts).await;
-    }
-    let advice = route_meant(parts.uri.path()).unwrap_or("see /openapi.json");
+async fn not_found(uri: Uri) -> Response {
+    let advice = route_meant(uri.path()).unwrap_or("see /openapi.json");
     Problem::new(StatusCode::NOT_FOUND, "not_found", format!("no such route; {advice}")).into_response()
 }
 

@@ -16,7 +16,8 @@ PAGES = {
     "accounts": ("/accounts", "1,250,000.00 USD"),
     "holds": ("/holds", "Awaiting approval"),
     "approvals": ("/approvals", "Weekly payout"),
-    "approval": ("/holds/review?hold=order-1045", "Balance afterwards"),
+    "capture-form": ("/capture?hold=order-1045", "Keep the rest"),
+    "approval": ("/capture/review?hold=order-1045", "Balance afterwards"),
     "stay": ("/request?id=stay-214", "240.00 EUR is still held"),
     "draw": ("/request?id=dinner-88", "Source 2 of 2"),
     "refund": ("/refund?payment=capture-1044", "Up to 1,000.00 EUR"),
@@ -25,7 +26,7 @@ PAGES = {
     "pay-review": (f"/pay/review?id=p&from={BUYER}&to={SELLER}&amount=1200&memo=Deposit&date={day(3)}", "Confirm"),
     "month-end": (f"/month-end?at={day(0)}", "wallet:*"),
     "totals": ("/totals?prefix=seller:", "Positive"),
-    "period": (f"/period?how=close&day={day(-30)}", "will be declined"),
+    "period": (f"/period/review?how=close&day={day(-30)}", "will be declined"),
 }
 
 
@@ -75,7 +76,7 @@ class Console(Case):
         browser.says("Confirm refund")
         market.write(self.bank, "requests/night-2/reverse", "goodwill", {"step": 0, "amount": "20"})
         browser.click("form[method=post] button.main")
-        browser.says("has changed", "#changed")
+        browser.says("has changed", "[role=status]")
         browser.click("form[method=post] button.main")
         browser.says("100.00 EUR", "h1")
         browser.says("3.60 EUR", "table")
@@ -97,7 +98,7 @@ class Console(Case):
     def test_an_account_is_frozen_and_unfrozen(self) -> None:
         browser = self.browser
         self.go(f"/account?name={BUYER}")
-        browser.click("[name=frozen]")
+        browser.click("button[name=frozen]")
         browser.says("This account is frozen")
         self.shoot("market-frozen")
         browser.click("[name=frozen][value=false]")
@@ -123,7 +124,7 @@ class Console(Case):
         browser.says("Totals of seller:* at the end of")
         self.go("/month-end")
         browser.fill(prefix="seller:")
-        browser.click("#totals button:not([name])")
+        browser.click("#totals button[formaction]")
         browser.says("Totals of seller:* now")
         self.shoot("market-attest-review")
         row = browser.text("table.totals tbody")

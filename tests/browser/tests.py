@@ -20,7 +20,7 @@ PAGES = {
     "open": ("/open", "cannot be changed"),
     "holds": ("/holds", "Amount"),
     "month-end": ("/month-end", "Trial balance"),
-    "wrong": ("/account?name=nobody", "Back to the overview"),
+    "wrong": ("/account?name=nobody", "All accounts"),
     "check": ("/check", "entirely in your browser"),
 }
 SEND = """return fetch(arguments[0], {method: 'POST', body: new URLSearchParams(arguments[1])})
@@ -130,10 +130,6 @@ class Page(Case):
         self.back()
         browser.says("already been submitted")
         self.shoot("sent")
-        browser.fill(**{"from": "alice"}, to="bob", amount="8")
-        browser.click("button.main")
-        browser.until(lambda: "amount=8" in browser.url())
-        browser.says(f"already been submitted as {payment}")
         guard = browser.run("return document.querySelector('[name=guard]').value")
         self.assertEqual(browser.run(SEND, "/pay", f"guard={guard}&id={payment}&from=alice&to=bob&amount=8")[0], 409)
         self.go(f"/request?id={payment}")
@@ -147,6 +143,7 @@ class Page(Case):
             browser.says("already been submitted")
             self.assertEqual(browser.text("main form"), "")
             self.assertEqual(self.balance("bob"), before + 7 - refunded)
+            self.go(f"/request?id={payment}")
         self.shoot("refunded")
 
     def test_back_past_a_refusal_finds_the_payment_that_went_through(self):
@@ -233,7 +230,7 @@ class Page(Case):
         browser = self.browser
         fields = "id=a&how=post&hold=a&payment=a&what=heal&account=a"
         for guard in ["", "guard=", "guard=0123"]:
-            for path in ["/pay", "/links", "/end", "/back", "/open", "/freeze", "/period", "/logout"]:
+            for path in ["/pay", "/links", "/capture", "/void", "/refund", "/attest", "/open", "/freeze", "/period", "/logout"]:
                 self.assertEqual(browser.run(SEND, path, f"{guard}&{fields}")[0], 403, path)
         status = browser.run("return fetch('/v1/status').then(answer => answer.status)")
         self.assertEqual(status, 401, "a cookie is no token")
@@ -248,6 +245,8 @@ class Page(Case):
         hold = self.pay(**{"from": "alice"}, to="shop", amount="20", how="hold")
         self.go("/holds")
         browser.click(f"td a[href='/request?id={hold}']")
+        browser.click("button.main")
+        browser.says("Keep the rest")
         self.confirm()
         browser.says("20 was captured")
         self.assertEqual(self.balance("shop"), before + 20)

@@ -18,8 +18,8 @@ const LOOKUPS: [&str; 12] = [
     "GET /request?id=ID",
     "GET /receipt?id=ID",
     "GET /refund?payment=ID&id=ada:form",
-    "GET /holds/review?hold=ID",
-    "GET /holds/cancel?hold=ID",
+    "GET /capture/review?hold=ID&id=ada:form",
+    "GET /void?hold=ID&id=ada:form",
     "POST /v1/requests/ID/reverse",
     "POST /v1/holds/ID/post",
     "POST /v1/holds/ID/void",
@@ -50,7 +50,7 @@ fn look_up(api: &Api, tap: &Tap, token: &str, lookup: &str, id: &str) -> (u16, S
 }
 
 #[tokio::test]
-async fn unused_and_foreign_ids_take_one_quorum_check_each() {
+async fn unused_and_foreign_ids_take_the_same_quorum_checks() {
     let (api, tap) = tapped().await;
     let stranger = add_stranger(&api);
     assert_eq!(api.outcome(&stranger, "/v1/transfers", "ada:own", &transfer("a3", "a0", "1")), "201");
@@ -62,8 +62,10 @@ async fn unused_and_foreign_ids_take_one_quorum_check_each() {
         }
     };
     for lookup in LOOKUPS {
+        // A page that is of no use without a quorum first checks that there is one.
+        let checks = if lookup.contains("/v1/") || lookup.contains("/request?") { 1 } else { 2 };
         for id in FOREIGN.into_iter().chain(["unused"]) {
-            expect(&stranger, lookup, id, (403, 1));
+            expect(&stranger, lookup, id, (403, checks));
         }
     }
     for lookup in ["GET /v1/requests/ID", "GET /request?id=ID"] {

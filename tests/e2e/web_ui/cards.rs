@@ -131,7 +131,7 @@ async fn mistyped_address_gets_a_page_and_a_program_gets_json() {
     assert_eq!(page.status, 404);
     assert!(page.html.contains("<nav"));
     assert!(page.head.contains("content-security-policy"));
-    page.has(&["Page not found"]);
+    page.has(&["There is no page at this address"]);
     assert!(!market.get_as("expired", "/customers").html.contains("<nav"));
     assert!(market.get("/v1/customers").html.contains("\"not_found\""));
     assert_eq!(market.gateway.ask(&market.admin, "GET /customers", &[], None).unwrap().code(), "not_found");

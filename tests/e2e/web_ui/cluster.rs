@@ -64,7 +64,9 @@ fn an_isolated_leaders_record_stays_uncommitted_and_is_replaced() {
 
     // After a restart, a node has its committed records only on disk.
     assert_eq!(browser.press(&format!("what=kill&one={isolated}")), 303);
-    eventually("it is down", || browser.page().html.contains(&format!("id=\"start-{isolated}\"")));
+    assert!(browser.page().html.contains(&format!("id=\"start-{isolated}\"")), "the next page shows the change");
+    assert_eq!(browser.press(&format!("what=kill&one={isolated}")), 303, "a second click is no error");
+    eventually("the others miss it", || browser.page().text().contains("unreachable old: via"));
     browser.page().has(&["unreachable old: via", &format!("Not shown: {isolated}.")]);
     assert_eq!(browser.press(&format!("what=start&one={isolated}")), 303);
     eventually("its log is shown again", || browser.page().html.matches(">block 1</a>").count() == 3);

@@ -71,7 +71,7 @@ async fn void_after_a_partial_capture_is_no_payment() {
         let page = market.get(&format!("/request?id={id}"));
         page.lacks(&["40.00 EUR refunded"]);
         assert!(!page.html.contains("/refund?"), "{id}");
-        market.get(&format!("/refund?id=form&payment={id}")).has(&["Nothing is left"]);
+        market.get(&format!("/refund?id=form&payment={id}")).has(&["has moved nothing that can be refunded"]);
     }
     market.get("/request?id=left").has(&["shows 400.00 EUR no longer held for seller"]);
     market.get("/account?name=buyer").has(&["500.00 held at first", "100.00 captured"]);
@@ -172,4 +172,21 @@ async fn frozen_account_has_nothing_available() {
     let market = Market::start().await;
     market.write("accounts/buyer/freeze", "freeze", json!({}));
     market.get("/account?name=buyer").has(&["Available 0.00 EUR"]);
+}
+
+#[tokio::test]
+async fn transaction_counts_only_the_holds_that_it_has_not_released() {
+    let market = Market::start().await;
+    let hold = |id: &str, amount: &str| json!({ "op": "hold", "id": id, "from": "buyer", "to": "fees", "amount": amount, "expires_in_s": 3_600 });
+    market.steps("cart", json!([hold("desk", "200"), hold("lamp", "20"), hold("rug", "3")]));
+    market.write("holds/desk/void", "no-desk", json!({}));
+    assert_eq!(market.get("/request?id=cart").has(&["23.00 EUR Hold"]).state(), "Pending");
+    market.write("holds/lamp/post", "paid", json!({}));
+    assert_eq!(market.get("/request?id=cart").has(&["23.00 EUR Hold"]).state(), "Partly captured");
+    market.get("/payments?state=partly_captured").has(&["23.00 EUR"]);
+    market.write("holds/rug/void", "no-rug", json!({}));
+    assert_eq!(market.get("/request?id=cart").has(&["20.00 EUR Hold"]).lacks(&["223.00"]).state(), "Captured");
+    market.get("/payments?account=fees&max=50").has(&["20.00 EUR Captured Capture", "1 payment."]);
+    let shown = market.cluster.ctl(0).json(&["show", "cart"]).unwrap()["payment"].clone();
+    assert_eq!([&shown["amounts"][0]["amount"], &shown["state"]], ["20.00", "captured"]);
 }

@@ -23,20 +23,44 @@ async fn operator_opens_an_account_after_a_review() {
 async fn part_of_a_hold_is_captured_once_after_a_review() {
     let market = Market::start().await;
     market.hold("stay", "500", false);
-    let review = market.get("/holds/review?hold=stay&amount=120&keep=true");
+    let review = market.get("/capture/review?hold=stay&amount=120&keep=true");
     review.has(&["120.00 EUR", "Stays on hold 380.00 EUR"]);
-    let stale = market.get("/holds/review?hold=stay&amount=120&keep=true");
+    let stale = market.get("/capture/review?hold=stay&amount=120&keep=true");
     for page in [&review, &review, &stale] {
-        market.confirm(&market.admin, page, "/end", "");
+        market.confirm(&market.admin, page, "/capture", "");
     }
     assert_eq!(market.balance("buyer"), "3680.00");
-    market.get("/holds/review?hold=stay&amount=381").has(&["was not captured"]);
+    market.get("/capture/review?hold=stay&amount=381").has(&["up to 380.00 EUR"]).lacks(&["Confirm"]);
 
-    let review = market.get("/holds/review?hold=stay&amount=80");
+    let review = market.get("/capture/review?hold=stay&amount=80");
     review.has(&["Released 300.00 EUR"]);
-    market.confirm(&market.admin, &review, "/end", "");
+    market.confirm(&market.admin, &review, "/capture", "");
     assert_eq!(market.balance("buyer"), "3600.00");
     assert_eq!(market.get("/request?id=stay").state(), "Captured");
+}
+
+#[tokio::test]
+async fn capture_is_known_to_a_gateway_that_has_not_seen_it() {
+    let mut market = Market::start().await;
+    market.hold("stay", "100", false);
+    let url = market.send(&market.admin, "GET /capture/review?hold=stay&amount=70&keep=true", "").location;
+    let review = market.get(&url);
+    market.confirm(&market.admin, &review, "/capture", "").has(&["Done: Partial capture"]);
+    market.gateway.restart_with(&[]).await.unwrap();
+    market.get(&url).has(&["already been submitted", "70.00 EUR"]).lacks(&["Confirm"]);
+    market.confirm(&market.admin, &review, "/capture", "").has(&["Done: Partial capture"]);
+    assert_eq!(market.balance("buyer"), "3730.00");
+}
+
+#[tokio::test]
+async fn approval_covers_the_whole_hold() {
+    let market = Market::start().await;
+    market.hold("large", "900", true);
+    let approver = market.token("second", "--role approve");
+    market.get_as(&approver, "/capture/review?hold=large&amount=1").has(&["covers the whole"]).lacks(&["Confirm"]);
+    let review = market.get_as(&approver, "/capture/review?hold=large");
+    market.confirm(&approver, &review, "/capture", "reviewed=1").has(&["covers the whole"]);
+    assert_eq!(market.get("/request?id=large").state(), "Awaiting approval");
 }
 
 #[tokio::test]
@@ -44,8 +68,8 @@ async fn requester_confirms_before_a_request_is_cancelled() {
     let market = Market::start().await;
     market.hold("large", "900", true);
     market.get("/request?id=large").has(&["Cancel request"]).lacks(&["Withdraw"]);
-    let question = market.get("/holds/cancel?hold=large");
+    let question = market.get("/void?hold=large");
     assert_eq!(market.get("/request?id=large").state(), "Awaiting approval");
-    market.confirm(&market.admin, &question, "/end", "");
+    market.confirm(&market.admin, &question, "/void", "");
     assert_eq!(market.get("/request?id=large").state(), "Voided");
 }

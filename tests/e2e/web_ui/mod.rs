@@ -2,6 +2,8 @@
 
 mod cards;
 mod cluster;
+mod downloads;
+mod errors;
 mod figures;
 mod forms;
 mod payments;
@@ -190,7 +192,7 @@ async fn payment_page_shows_its_state_and_refunds_per_step() {
     review.has(&["40.00 EUR fees → seller", "400.00 EUR seller → buyer", "buyer 4,200.00 EUR"]);
     assert_eq!(market.balance("buyer"), "3800.00", "a review moves nothing");
     for _ in 0..2 {
-        market.confirm(&market.admin, &review, "/back", "").has(&["Refund r1", "Refund of capture-17"]);
+        market.confirm(&market.admin, &review, "/refund", "").has(&["Refund r1", "Refund of capture-17"]);
     }
     assert_eq!(market.balance("buyer"), "4200.00");
     market.get("/refund?id=r1&payment=capture-17").has(&["already been submitted as r1"]);
@@ -200,9 +202,9 @@ async fn payment_page_shows_its_state_and_refunds_per_step() {
     market.get("/account?name=fees").has(&["seller 40.00 refunded"]);
 
     let refused = market.get("/refund/review?id=r2&payment=capture-17&scope=steps&step-0=801&step-1=1");
-    assert_eq!(refused.has(&["the refund from seller:", "Up to 800.00 EUR of 1,200.00 EUR"]).status, 422);
-    market.get("/refund/review?id=r2&payment=capture-17&scope=steps").has(&["enter an amount"]);
-    market.confirm(&market.admin, &market.get("/refund/review?id=r2&payment=capture-17&scope=all"), "/back", "");
+    assert_eq!(refused.has(&["Up to 800.00 EUR of 1,200.00 EUR The refund exceeds"]).status, 422);
+    market.get("/refund/review?id=r2&payment=capture-17&scope=steps").has(&["Enter an amount"]);
+    market.confirm(&market.admin, &market.get("/refund/review?id=r2&payment=capture-17&scope=all"), "/refund", "");
     assert_eq!((market.balance("buyer"), state("capture-17")), (json!("5000.00"), "Refunded".to_owned()));
     assert_eq!(market.get("/request?id=capture-17").link("Refund"), None);
 }
@@ -323,10 +325,11 @@ async fn a_month_is_reported_closed_and_reopened() {
     let late = "/pay/review?id=late&from=buyer&to=seller&amount=1,000.00&date=2020-01-20";
     let review = market.get(late);
     review.has(&["back-dated", "buyer 2,800.00 EUR"]);
-    let change = |query: &str| market.confirm(&market.admin, &market.get(&format!("/period?{query}")), "/period", "");
+    let change =
+        |query: &str| market.confirm(&market.admin, &market.get(&format!("/period/review?{query}")), "/period", "");
     change("how=close&day=2020-01-31").has(&["Closed through 2020-01-31"]);
     market.confirm(&market.admin, &review, "/pay", "").has(&["closed period"]);
-    market.get("/period?how=close&day=9999-01-01").has(&["only past days"]);
+    market.get("/period/review?how=close&day=9999-01-01").has(&["Close through Only past days"]);
     change("how=reopen&day=2020-01-15").has(&["Closed through 2020-01-14"]);
     market.confirm(&market.admin, &market.get(late), "/pay", "").has(&["Completed", "Value date 2020-01-20"]);
 }
@@ -366,23 +369,23 @@ async fn each_role_lands_on_its_work_and_sees_only_its_buttons_and_accounts() {
     let approver = market.token("second", "--role approve");
     let queue = market.get_as(&approver, "/approvals");
     queue.has(&["2,000.00 EUR buyer → seller Walnut desk large Requested by admin"]);
-    let review = market.get_as(&approver, "/holds/review?hold=large");
-    assert_eq!(market.confirm(&approver, &review, "/end", "").state(), "Captured");
+    let review = market.get_as(&approver, "/capture/review?hold=large");
+    assert_eq!(market.confirm(&approver, &review, "/capture", "").state(), "Captured");
     market.get_as(&approver, "/approvals").has(&["Nothing awaits approval"]);
 }
 
 #[tokio::test]
-async fn the_forms_of_the_first_release_work_at_level_1() {
+async fn forms_work_at_level_1() {
     let cluster = Cluster::start(Plan { level: 1, ..Plan::new(1) }).await.unwrap();
     let gateway = Gateway::start(&cluster).await.unwrap();
     let admin = gateway.token(&["add", "admin", "--role", "pay,operate"]).unwrap();
     let market = Market { cluster, gateway, admin };
     let guard = between(&market.get("/accounts").html, "name=\"guard\" value=\"", "\"").to_owned();
-    for (what, form) in [("POST /pay", "id=p&from=a0&to=a1&amount=9"), ("POST /back", "id=r&payment=p&amount=4")] {
+    for (what, form) in [("POST /pay", "id=p&from=a0&to=a1&amount=9"), ("POST /refund", "id=r&payment=p&amount=4")] {
         assert_eq!(market.send(&market.admin, what, &format!("guard={guard}&{form}")).status, 303, "{what}");
     }
-    market.get("/request?id=p&refund=more").has(&["Up to 5 of 9"]);
-    market.confirm(&market.admin, &market.get("/refund/review?id=more&payment=p"), "/back", "");
+    market.get("/refund?payment=p").has(&["Up to 5 of 9"]);
+    market.confirm(&market.admin, &market.get("/refund/review?id=more&payment=p"), "/refund", "");
     assert_eq!(market.get("/request?id=p").state(), "Refunded");
     market.get("/search?q=A1").has(&["a1 1,000,000", "9 Refunded Transfer a0 a1"]);
     market.get("/month-end").has(&["No period is closed", "Trial balance"]);

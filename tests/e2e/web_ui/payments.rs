@@ -126,14 +126,15 @@ async fn each_payment_is_one_row_that_filters_searches_and_the_download_agree_on
     let whole = ",tent,draw,partly_refunded,15.07,EUR,10.07,buyer promo,seller,Trekking tent,owner,";
     assert!(market.get("/payments.csv").html.contains(whole));
     for (query, why) in [
-        ("min=12+EUR", "Min. amount: &quot;12 EUR&quot; is not an amount"),
+        ("min=12+EUR", "&quot;12 EUR&quot; is not an amount"),
+        ("min=1.000", "1.000 is ambiguous"),
         ("min=2&max=1", "minimum amount 2 is above the maximum 1"),
-        ("to=yesterday", "To date: invalid date"),
-        ("from=2020-02-01&to=2020-01-01", "after their end"),
-        ("account=%3Cb%3E", "Account:"),
+        ("to=yesterday", "Invalid date"),
+        ("from=2020-02-01&to=2020-01-01", "after its end"),
+        ("account=%3Cb%3E", "An account name must not"),
         ("currency=USD", "use one of EUR"),
-        ("state=lost", "unknown state"),
-        ("before=x", "invalid cursor"),
+        ("state=lost", "Unknown state"),
+        ("before=x", "Invalid cursor"),
     ] {
         let page = market.get(&format!("/payments?{query}"));
         assert_eq!(page.has(&[why, "Min. amount"]).status, 400, "{query}");

@@ -18,27 +18,27 @@ fn approval(market: &Market) {
     payout["metadata"] = json!({ "invoice": "INV-9" });
     market.write("holds", "payout", payout);
     let approver = market.token("second", "--role approve");
-    let review = market.get_as(&approver, "/holds/review?hold=payout");
+    let review = market.get_as(&approver, "/capture/review?hold=payout");
     review.has(&["500.00 EUR buyer → seller Desk", "Requested by admin", "invoice INV-9", "buyer 3,300.00 EUR"]);
 
     market.steps("lower", json!([{ "op": "adjust", "hold": "payout", "amount": "300" }]));
-    let review = market.confirm(&approver, &review, "/end", "");
+    let review = market.confirm(&approver, &review, "/capture", "");
     review.has(&["changed from 500.00 EUR to 300.00 EUR", "buyer 3,500.00 EUR", "Confirm approval"]);
     assert_eq!(market.balance("buyer"), "3800.00");
     for (name, rights) in [("small", "--role approve --up-to 100"), ("stranger", "--role approve --account fees")] {
-        let page = market.get_as(&market.token(name, rights), "/holds/review?hold=payout");
+        let page = market.get_as(&market.token(name, rights), "/capture/review?hold=payout");
         assert_eq!(page.lacks(&["Desk", "INV-9", "buyer"]).status, 403, "{rights}");
     }
-    assert_eq!(market.get("/holds/review?hold=payout").lacks(&["Confirm"]).status, 403, "the requester");
+    assert_eq!(market.get("/capture/review?hold=payout").lacks(&["Confirm"]).status, 403, "the requester");
     for _ in 0..2 {
-        assert_eq!(market.confirm(&approver, &review, "/end", "").state(), "Captured");
+        assert_eq!(market.confirm(&approver, &review, "/capture", "").state(), "Captured");
     }
     assert_eq!(market.balance("buyer"), "3500.00");
 
     market.hold("tab", "10", false);
-    let review = market.get("/holds/review?hold=tab");
+    let review = market.get("/capture/review?hold=tab");
     market.steps("raise", json!([{ "op": "adjust", "hold": "tab", "amount": "90" }]));
-    market.confirm(&market.admin, &review, "/end", "").has(&["changed from 10.00 EUR to 90.00 EUR"]);
+    market.confirm(&market.admin, &review, "/capture", "").has(&["changed from 10.00 EUR to 90.00 EUR"]);
     assert_eq!(market.balance("buyer"), "3500.00");
 }
 
@@ -53,11 +53,11 @@ fn refund(market: &Market) {
     review.has(&["has changed", "1,100.00 EUR seller → buyer"]);
 
     meanwhile("second");
-    let review = market.confirm(&market.admin, &review, "/back", "");
+    let review = market.confirm(&market.admin, &review, "/refund", "");
     review.has(&["has changed", "120.00 EUR fees → seller", "1,000.00 EUR seller → buyer"]);
     assert_eq!(market.balance("buyer"), "3700.00");
     for _ in 0..2 {
-        market.confirm(&market.admin, &review, "/back", "").has(&["Refund r ", "1,000.00 EUR"]);
+        market.confirm(&market.admin, &review, "/refund", "").has(&["Refund r ", "1,000.00 EUR"]);
     }
     assert_eq!(market.balance("buyer"), "4700.00");
     let steps = market.gateway.ask(&market.admin, "GET /v1/requests/r", &[], None).unwrap().json["steps"].clone();
@@ -73,9 +73,9 @@ fn refund_of_a_linked_transfer(market: &Market) {
     let whole = review("cart");
     let stale = review("basket");
     for _ in 0..2 {
-        market.confirm(&market.admin, &whole, "/back", "").has(&["Refund cart-back", "30.00 EUR", "3.00 EUR"]);
+        market.confirm(&market.admin, &whole, "/refund", "").has(&["Refund cart-back", "30.00 EUR", "3.00 EUR"]);
     }
     market.write("requests/basket/reverse", "leg", json!({ "step": 0, "amount": "10" }));
-    market.confirm(&market.admin, &stale, "/back", "").has(&["has changed", "20.00 EUR seller → buyer"]);
+    market.confirm(&market.admin, &stale, "/refund", "").has(&["has changed", "20.00 EUR seller → buyer"]);
     assert_eq!(market.balance("buyer"), "4677.00");
 }

@@ -56,7 +56,7 @@ async fn reports_keep_their_period_and_their_account_types() {
         let statement = market.get(&report.link("buyer").unwrap());
         assert!(statement.link("world:EUR").unwrap().ends_with("&to=2020-01-31"));
     }
-    let review = market.get("/period?how=close&day=2020-01-31&at=2020-01-31");
+    let review = market.get("/period/review?how=close&day=2020-01-31&at=2020-01-31");
     market.confirm(&market.admin, &review, "/period", "").has(&["Trial balance at the end of 2020-01-31"]);
 
     let journal =

@@ -42,9 +42,9 @@ fn captures_in_parts(market: &Market) {
     choice.has(&["Choose the capture", "Paid with it: 6.00 EUR, seller → fees", "night-2"]);
     let review = market.get("/refund/review?id=r1&payment=night-1&scope=steps&step-0=10");
     review.has(&["Not refunded 6.00 EUR, seller → fees Commission"]);
-    market.confirm(&market.admin, &review, "/back", "");
+    market.confirm(&market.admin, &review, "/refund", "");
     let review = market.get("/refund/review?id=r2&payment=night-2");
-    market.confirm(&market.admin, review.has(&["70.00 EUR seller → buyer"]), "/back", "");
+    market.confirm(&market.admin, review.has(&["70.00 EUR seller → buyer"]), "/refund", "");
     market.get("/refund?payment=stay").has(&["60.00 EUR 50.00 EUR left", "70.00 EUR Refunded"]);
 
     let buyer = market.token("buyer", "--role spend --account buyer --ids buyer:");
@@ -116,7 +116,7 @@ fn draws(market: &Market) {
     ]);
     market.get("/refund?payment=lunch").has(&["seller → buyer , then promo", "Up to 32.00 EUR"]);
     let review = market.get("/refund/review?id=r4&payment=lunch&amount=28");
-    market.confirm(&market.admin, review.has(&["27.00 EUR seller → buyer", "1.00 EUR seller → promo"]), "/back", "");
+    market.confirm(&market.admin, review.has(&["27.00 EUR seller → buyer", "1.00 EUR seller → promo"]), "/refund", "");
     market.get("/request?id=lunch").has(&["5.00 EUR 1.00 EUR refunded", "27.00 EUR 27.00 EUR refunded"]);
     for role in ["spend", "pay"] {
         let promo = market.token(&format!("promo-{role}"), &format!("--role {role} --account promo --ids {role}:"));

@@ -69,7 +69,7 @@ pub async fn collect(app: &App) -> Registry {
             responses.push((at, view));
         }
     }
-    if let Some(failures) = app.verdict(&responses).await.fault_tolerance {
+    if let Some(failures) = app.verdict(&responses).await.0.fault_tolerance {
         samples.fault_tolerance(failures);
     }
     for (socket, task) in relays {

@@ -1,20 +1,51 @@
 // Refreshes the overview, continues searches, checks downloads and copies links. Every page also works without this.
 "use strict";
 
-const live = document.getElementById("live"), lost = document.getElementById("lost");
+const [live, lost, failed] = ["live", "lost", "failed"].map(id => document.getElementById(id));
+const parsed = async answer => new DOMParser().parseFromString(await answer.text(), "text/html");
+const reason = async answer => (await parsed(answer)).querySelector("[role=alert]")?.textContent
+  ?? `HTTP status ${answer.status}`;
+let clicks = 0;
 
-/** Takes over what has changed. Whoever is at a button stays there. */
+/** Changes only what differs, so that the focus, a selection and every scroll position stay. */
+function update(parent, { childNodes }) {
+  const wanted = [...childNodes];
+  while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
+  wanted.forEach((node, at) => {
+    const old = parent.childNodes[at];
+    if (!old) return parent.append(node);
+    if (old.isEqualNode(node)) return;
+    if (!node.attributes || old.nodeName !== node.nodeName) return old.replaceWith(node);
+    for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name);
+    for (const { name, value } of node.attributes) old.setAttribute(name, value);
+    update(old, node);
+  });
+}
+
 async function look() {
-  const answer = await fetch("/live", { signal: AbortSignal.timeout(5_000) });
+  const before = clicks, answer = await fetch("/live", { signal: AbortSignal.timeout(5_000) });
   if (answer.redirected) return location.reload(); // logged out
   if (!answer.ok) throw new Error(`unexpected HTTP status ${answer.status}`);
-  const { body } = new DOMParser().parseFromString(await answer.text(), "text/html");
-  const focus = document.activeElement?.id, now = [...body.children], before = [...live.children];
-  if (live.matches(":active")) return; // a button is being pressed
-  if (now.length !== before.length) live.replaceChildren(...now);
-  else now.forEach((part, at) => part.isEqualNode(before[at]) || before[at].replaceWith(part));
-  if (focus) document.getElementById(focus)?.focus();
+  const { body } = await parsed(answer);
+  if (before === clicks && !live.matches(":active")) update(live, body);
 }
+
+// The second half of a double click could hit the opposite action.
+live?.addEventListener("click", event => event.detail > 1 && event.target.closest("button") && event.preventDefault());
+
+live?.addEventListener("submit", async event => {
+  event.preventDefault();
+  try {
+    const answer = await fetch("/links", { method: "POST", body: new URLSearchParams(new FormData(event.target)) });
+    if (new URL(answer.url).pathname === "/login") return location.assign(answer.url);
+    if (!answer.ok) throw new Error(await reason(answer));
+    clicks++;
+    await look();
+    failed.hidden = true;
+  } catch (error) {
+    Object.assign(failed, { textContent: error.message, hidden: false });
+  }
+});
 
 async function keep() {
   for (;;) {
@@ -60,9 +91,8 @@ async function search(list) {
       say("Searching");
       const answer = await fetch(link.href, { signal: stopped.signal });
       if (answer.redirected) return location.reload(); // logged out
-      if (!answer.ok) throw new Error(`HTTP status ${answer.status}`);
-      const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-      goesOn = extend(list, page.querySelector("[data-page-rows]"));
+      if (!answer.ok) throw new Error(await reason(answer));
+      goesOn = extend(list, (await parsed(answer)).querySelector("[data-page-rows]"));
     }
     say("Searched");
   } catch (error) {
@@ -85,10 +115,7 @@ async function wholeFile(url, progress) {
   url.searchParams.set("framed", "true");
   const answer = await fetch(url);
   if (answer.redirected) throw new Error("you are logged out");
-  if (!answer.ok) {
-    const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-    throw new Error(page.querySelector("main p")?.textContent ?? `HTTP status ${answer.status}`);
-  }
+  if (!answer.ok) throw new Error(await reason(answer));
   const name = /filename="(.+)"/.exec(answer.headers.get("Content-Disposition"))?.[1] ?? url.pathname.slice(1);
   let bytes = 0;
   const counted = answer.body.pipeThrough(new TransformStream({
@@ -98,11 +125,8 @@ async function wholeFile(url, progress) {
     },
   }));
   const body = await new Response(counted).blob(), start = await body.slice(0, 100).text();
-  const begin = "; raftbank begin ";
-  // During an upgrade, a load balancer may pick a gateway that cannot frame.
-  if (!begin.startsWith(start.slice(0, begin.length))) return new File([body], name);
   const first = start.slice(0, start.indexOf("\n") + 1), last = first.replace("begin", "end");
-  if (!first || await body.slice(-last.length).text() !== last) throw new Error("the file was cut off");
+  if (!first.startsWith("; raftbank begin ") || await body.slice(-last.length).text() !== last) throw new Error("the file was cut off");
   return new File([body.slice(first.length, -last.length)], name);
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::routing::get;
 use futures_util::future::try_join_all;
 use maud::{Markup, html};
@@ -12,10 +12,13 @@ use raftbank_client::ledger::{Block, Hash, Header};
 use serde::Deserialize;
 
 use crate::app::App;
+use crate::problem::Problem;
 use crate::ui::shared::activity;
-use crate::ui::shared::error_page::ErrorPage;
-use crate::ui::shared::layout::{count, page, stale_notice, time};
-use crate::ui::shared::session::Visitor;
+use crate::ui::shared::amounts::money;
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::layout::{count, page, request, time};
+use crate::ui::shared::quorum::{self, stale_notice};
+use crate::ui::shared::session::LoggedIn;
 
 /// The requests on a page.
 const ROWS_MAX: usize = 500;
@@ -53,9 +56,9 @@ pub fn short_hash(hash: Hash, digits: usize) -> Markup {
 /// One node's chain, which needs no quorum.
 async fn list(
     State(app): State<Arc<App>>,
-    visitor: Visitor,
-    Query(ListParams { to }): Query<ListParams>,
-) -> Result<Markup, ErrorPage> {
+    LoggedIn(visitor): LoggedIn,
+    Params(ListParams { to }): Params<ListParams>,
+) -> Result<Markup, Problem> {
     visitor.caller.see_all()?;
     let client = visitor.caller.client();
     client.check_serving().await?;
@@ -107,18 +110,27 @@ fn requests(block: &Block) -> impl Iterator<Item = Moved> {
 
 async fn block(
     State(app): State<Arc<App>>,
-    visitor: Visitor,
-    Query(BlockParams { height, from }): Query<BlockParams>,
-) -> Result<Markup, ErrorPage> {
+    LoggedIn(visitor): LoggedIn,
+    Params(BlockParams { height, from }): Params<BlockParams>,
+) -> Result<Markup, Problem> {
     visitor.caller.see_all()?;
     let client = visitor.caller.client();
     client.check_serving().await?;
     let freshness = app.try_catch_up().await;
-    let block = client.current(|| client.block(height)).await.map_err(ErrorPage::of_lookup)?;
+    let read =
+        async { client.current(|| client.block(height)).await.map_err(|error| Problem::from(error).of_lookup()) };
+    let block = quorum::look_up(&freshness, read).await?;
     let header = &block.header;
     let next = from.saturating_add(ROWS_MAX);
     let mut rows: Vec<_> = requests(&block).skip(from).take(ROWS_MAX).collect();
     client.resolve_holds(&mut rows).await?;
+    let before_ms = client.block_prefix(height.saturating_sub(1)).await?.header.time_ms;
+    let expired = if from == 0 && before_ms < header.time_ms {
+        client.expired((before_ms, String::new()), header.time_ms).await?.rows
+    } else {
+        Vec::new()
+    };
+    let page_from = |from: usize| format!("/block?height={height}&from={from}");
     let next_block = if client.status().await?.height > height {
         Some(client.block_prefix(height + 1).await?.header.hash())
     } else {
@@ -144,10 +156,22 @@ async fn block(
             }
             p { a href={ "/blocks?to=" (height + BLOCKS_MAX / 2) } { "All blocks" } }
         }
+        @if !expired.is_empty() { section.card {
+            h2 { "Holds that this block has expired" }
+            @for (id, hold) in expired.iter().take(ROWS_MAX) { div.flow {
+                span { (request(id.as_str())) ": " (activity::parties(&visitor, &hold.from, &hold.to)) }
+                span.number { (money(hold.amount)) " released" }
+            } }
+            @if expired.len() > ROWS_MAX { p.faint { "These are the first " (ROWS_MAX) "." } }
+        } }
         section.card {
             h2 { (count(header.request_count, "request")) }
-            (activity::table(&visitor, &rows))
-            @if next < block.entries.len() { p { a href={ "/block?height=" (height) "&from=" (next) } { "More requests" } } }
+            @if !rows.is_empty() { (activity::table(&visitor, &rows)) }
+            @if rows.len() < block.entries.len() { div.row {
+                span.faint.grow { @if !rows.is_empty() { "Requests " (from + 1) "–" (from + rows.len()) } }
+                @if from > 0 { a href=(page_from(from.min(block.entries.len()).saturating_sub(ROWS_MAX))) { "Earlier requests" } }
+                @if next < block.entries.len() { a href=(page_from(next)) { "More requests" } }
+            } }
         }
     };
     Ok(page(&visitor, "/", &format!("Block {height}"), &body))

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use axum::Router;
 
 use crate::app::App;
+use crate::ui::shared::form;
 
 /// The routes of all pages.
 pub fn router() -> Router<Arc<App>> {
@@ -30,9 +31,9 @@ pub fn router() -> Router<Arc<App>> {
         .merge(chain::router())
         .merge(proofs::router())
         .merge(payment::router())
-        .merge(refund::router())
+        .merge(form::routes::<refund::Refund>())
         .merge(month_end::router())
-        .merge(pay::router())
+        .merge(form::routes::<pay::Transfer>())
         .merge(holds::router())
         .merge(check::router())
 }

@@ -1,195 +1,95 @@
-//! The form for transfers and holds: fill it in, review it, confirm it.
+//! The form for transfers and holds.
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::Query;
-use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::http::StatusCode;
 use maud::{Markup, html};
-use raftbank_client::api::codes;
 use raftbank_client::bodies::NewStep;
-use raftbank_client::{Form, request_id};
-use serde::Deserialize;
+use raftbank_client::ledger::RequestId;
+use raftbank_client::{Form, account};
 
-use crate::api::input::{Amount, day};
 use crate::api::write::Write;
-use crate::app::App;
 use crate::problem::Problem;
-use crate::ui::shared::amounts::ungrouped;
-use crate::ui::shared::error_page::{ErrorPage, problem_alert};
-use crate::ui::shared::form_id::{FormId, fresh_id, id_after};
-use crate::ui::shared::layout::{hidden, page, request, url};
-use crate::ui::shared::review::{Confirmation, Review, already_submitted};
-use crate::ui::shared::session::{Submitted, Visitor};
+use crate::ui::shared::field::{InField, Kind, Mistake};
+use crate::ui::shared::form::{Action, Input, Review};
+use crate::ui::shared::session::Visitor;
 
 const DAY_S: u64 = 24 * 60 * 60;
+const HOLD_DAYS_MAX: u64 = raftbank_client::ledger::TIMEOUT_MS_MAX / 1_000 / DAY_S;
+/// The values of `how`, with their labels.
+const TYPES: [(&str, &str); 3] = [
+    ("now", "Immediate transfer"),
+    ("hold", "Hold: reserve now, capture later"),
+    ("eyes", "Four-eyes hold: someone else must approve"),
+];
 
-/// The form as it was filled in.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct PaymentForm {
-    /// The payment's id. It is in the form and in its URL, so a form that is sent twice pays once.
-    id: String,
-    from: String,
-    to: String,
-    amount: String,
-    memo: String,
-    date: String,
-    /// `now`, `hold` or `eyes`.
-    how: String,
-    days: String,
+pub struct Transfer;
+
+fn is_hold(input: &Input) -> bool {
+    ["hold", "eyes"].contains(&input.get("how"))
 }
 
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/pay", get(edit).post(pay)).route("/pay/review", get(review_page))
-}
+impl Action for Transfer {
+    const PATH: &'static str = "/pay";
+    const SECTION: &'static str = "/pay";
+    const TITLE: &'static str = "New transfer";
 
-impl PaymentForm {
-    fn fields(&self) -> [(&str, &str); 8] {
-        let Self { id, from, to, amount, memo, date, how, days } = self;
-        [
-            ("id", id),
-            ("from", from),
-            ("to", to),
-            ("amount", amount),
-            ("memo", memo),
-            ("date", date),
-            ("how", how),
-            ("days", days),
-        ]
-        .map(|(name, value)| (name, value.as_str()))
+    fn origin(_: &Input) -> (&'static str, String) {
+        ("Start a new payment", Self::PATH.to_owned())
     }
 
-    async fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
-        let Self { id, from, to, amount, memo, date, how, days } = self;
-        let id = request_id(id)?;
-        let date = day(Some(date.trim()).filter(|date| !date.is_empty()))?;
-        let [from, to, memo] = [from, to, memo].map(|text| text.trim().to_owned());
-        let amount = Amount::Typed(ungrouped(amount).into_owned());
-        let step = if how == "hold" || how == "eyes" {
-            if date.is_some() {
-                let why = "a hold has no value date: its money counts from the day that it is captured";
-                return Err(Problem::usage("bad_date", why));
+    fn summary(input: &Input) -> String {
+        let [amount, from, to] = ["amount", "from", "to"].map(|name| input.get(name));
+        format!("{} of {amount} from {from} to {to}", if is_hold(input) { "Hold" } else { "Transfer" })
+    }
+
+    async fn load(visitor: &Visitor, _: &mut Input) -> Result<Self, Problem> {
+        let denied = || Problem::new(StatusCode::FORBIDDEN, "forbidden", "your token is not allowed to make transfers");
+        visitor.caller.token.rights.may_pay().then_some(Self).ok_or_else(denied)
+    }
+
+    fn edit(&self, visitor: &Visitor, input: &Input) -> Option<Markup> {
+        let how = if is_hold(input) { input.get("how") } else { "now" };
+        let fields = html! {
+            (input.field("from", "From", Kind::Name).required())
+            (input.field("to", "To", Kind::Name).required())
+            (input.field("amount", "Amount", Kind::Number).required())
+            (input.field("memo", "Memo", Kind::Text))
+            fieldset {
+                legend { "Type" }
+                @for (value, label) in TYPES {
+                    label.tick { input type="radio" name="how" value=(value) checked[value == how]; (label) }
+                }
             }
-            let wrong = |_| Problem::usage("bad_argument", "the expiry must be a number of days");
-            let expires_in_s = days.trim().parse::<u64>().map_err(wrong)?.saturating_mul(DAY_S);
-            NewStep::Hold {
-                id: id.to_string(),
-                from,
-                to,
-                amount,
-                asset: None,
-                expires_in_s,
-                memo,
-                four_eyes: how == "eyes",
-            }
-        } else {
-            NewStep::transfer(from, to, amount, None, memo)
+            (input.date_field(visitor))
+            div.for-holds { (input.field("days", "Hold expiry (days)", Kind::Number).or(&7)) }
+            button.main { "Review" }
         };
-        Write::of(&visitor.caller, id, date, &[step], Form::Single).await
+        Some(input.form(&[], &fields))
     }
-}
 
-async fn edit(visitor: Visitor, Query(payment): Query<PaymentForm>) -> Result<Response, ErrorPage> {
-    if !visitor.caller.token.rights.may_pay() {
-        return Ok(form(&visitor, &payment, &html! {}).into_response());
+    async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, input: &Input) -> Result<Write<'a>, Mistake> {
+        let [from, to] = ["from", "to"].map(|name| account(input.get(name)).map(String::from).in_field(name));
+        let (from, to, date, memo) = (from?, to?, input.date()?, input.get("memo").to_owned());
+        let amount = input.amount("amount").ok_or_else(|| Mistake::new("amount", "enter an amount"))?;
+        let step = match input.get("how") {
+            "" | "now" => NewStep::transfer(from, to, amount, None, memo),
+            _ if !is_hold(input) => return Err(Mistake::new("how", "choose a type")),
+            _ if date.is_some() => {
+                let why = "a hold has no value date: its money counts from the day that it is captured";
+                return Err(Mistake::new("date", why));
+            }
+            how => {
+                let days = input.get("days").parse().ok().filter(|days| (1..=HOLD_DAYS_MAX).contains(days));
+                let wrong = || Mistake::new("days", format!("enter a whole number of days from 1 to {HOLD_DAYS_MAX}"));
+                let expires_in_s = days.ok_or_else(wrong)? * DAY_S;
+                let four_eyes = how == "eyes";
+                NewStep::Hold { id: id.to_string(), from, to, amount, asset: None, expires_in_s, memo, four_eyes }
+            }
+        };
+        Ok(Write::of(&visitor.caller, id, date, &[step], Form::Single).await?)
     }
-    if payment.id.is_empty() {
-        return Ok(
-            Redirect::to(&url("/pay", &PaymentForm { id: fresh_id(&visitor), ..payment }.fields())).into_response()
-        );
+
+    fn describe(&self, _: &Visitor, input: &Input, review: &mut Review) {
+        (review.title, review.label) =
+            if is_hold(input) { ("Review hold", "Confirm hold") } else { ("Review transfer", "Confirm transfer") };
     }
-    let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
-    let notice = html! { @if is_done { (already_submitted(&id, "/pay", "Start a new payment")) } };
-    Ok(form(&visitor, &PaymentForm { id, ..payment }, &notice).into_response())
-}
-
-/// The review changes nothing, so it is a GET, which Back and reload can repeat.
-async fn review_page(visitor: Visitor, Query(payment): Query<PaymentForm>) -> Result<Response, ErrorPage> {
-    if payment.id.is_empty() {
-        return edit(visitor, Query(payment)).await;
-    }
-    let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
-    let payment = PaymentForm { id, ..payment };
-    if is_done {
-        return edit(visitor, Query(payment)).await;
-    }
-    let label = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
-    let fields = &payment.fields();
-    let confirmation = Confirmation { action: "/pay", fields, label, back: ("Edit", &url("/pay", fields)) };
-    let review = async { Review::of(&visitor, &payment.write(&visitor).await?).await };
-    Ok(match review.await {
-        Ok(review) => {
-            page(&visitor, "/pay", "Review transfer", &review.draw(&visitor, &html! {}, &confirmation)).into_response()
-        }
-        Err(problem) => (problem.code(), form(&visitor, &payment, &problem_alert(&problem))).into_response(),
-    })
-}
-
-async fn pay(Submitted(visitor, payment): Submitted<PaymentForm>) -> Response {
-    let sent = async { payment.write(&visitor).await?.send().await };
-    match sent.await {
-        Ok(_) => Redirect::to(&url("/request", &[("id", &payment.id)])).into_response(),
-        Err(problem) => {
-            let id = id_after(&visitor, &payment.id, &problem);
-            (problem.code(), form(&visitor, &PaymentForm { id, ..payment }, &refusal(&problem))).into_response()
-        }
-    }
-}
-
-/// Explains why a confirmed form moved no money.
-pub fn refusal(problem: &Problem) -> Markup {
-    html! { @if problem.code == codes::ID_REUSED {
-        p.says.bad role="alert" {
-            "This form was already submitted with different details: "
-            (request(problem.id.as_deref().unwrap_or_default()))
-            ". No further payment was made. Submit it again only if you want a second payment."
-        }
-    } @else {
-        (problem_alert(problem))
-    } }
-}
-
-fn form(visitor: &Visitor, payment: &PaymentForm, notice: &Markup) -> Markup {
-    let PaymentForm { id, from, to, amount, memo, date, how, days } = payment;
-    let choices = [
-        ("now", "Immediate transfer"),
-        ("hold", "Hold: reserve now, capture later"),
-        ("eyes", "Four-eyes hold: someone else must approve"),
-    ];
-    let [how, days] = [(how, "now"), (days, "7")].map(|(text, default)| if text.is_empty() { default } else { text });
-    let body = html! {
-        (notice)
-        @if !visitor.caller.token.rights.may_pay() {
-            p.says { "Your token is not allowed to make transfers." }
-        } @else {
-            form.card.narrow action="/pay/review" { div.fields {
-                (hidden(&[("id", id)]))
-                @for (name, label, value) in [("from", "From", from), ("to", "To", to)] {
-                    label { (label) input name=(name) value=(value) required maxlength="64" autocapitalize="off"; }
-                }
-                label { "Amount" input name="amount" value=(amount) required inputmode="decimal" autocomplete="off"; }
-                label { "Memo" input name="memo" value=(memo) maxlength="256"; }
-                fieldset {
-                    legend { "Type" }
-                    @for (value, label) in choices {
-                        label.tick { input type="radio" name="how" value=(value) checked[value == how]; (label) }
-                    }
-                }
-                (date_input(visitor, date))
-                label.for-holds { "Hold expiry (days)" input name="days" inputmode="numeric" value=(days); }
-                button.main { "Review" }
-            } }
-        }
-    };
-    page(visitor, "/pay", "New transfer", &body)
-}
-
-/// The field for a value date, if the visitor may set one.
-pub fn date_input(visitor: &Visitor, date: &str) -> Markup {
-    html! { @if visitor.caller.token.rights.may_date() { label {
-        span { "Value date " span.faint { "(default: today)" } }
-        input type="date" name="date" value=(date);
-    } } }
 }

@@ -5,13 +5,12 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use maud::{DOCTYPE, Markup, html};
+use maud::{Markup, html};
 use raftbank_client::api::codes;
 use raftbank_client::bodies::EntryBody;
-use raftbank_client::ledger::Account;
 use raftbank_client::request_id;
 use raftbank_proofs::MovementReceipt;
 use serde::Deserialize;
@@ -22,8 +21,9 @@ use crate::api::receipts::{ReceiptQuery, issue};
 use crate::app::App;
 use crate::link::{Link, request_line};
 use crate::problem::Problem;
-use crate::ui::shared::document::download;
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::document::{download, refresh};
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::field::{Field, InField, Kind, Mistake};
 use crate::ui::shared::layout::{hidden, page, request, url};
 use crate::ui::shared::session::Visitor;
 
@@ -56,14 +56,14 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 /// The section of an account's page.
-pub fn balance_section(account: &Account) -> Markup {
+pub fn balance_section(account: &str, at: &str, mistake: Option<&Mistake>) -> Markup {
     html! { section.card #proof {
         h2 { "Balance proof" }
         p { "Proves this account's balance, including future-dated payments. Anyone can verify it offline. To see what "
             "an attested total counted, enter the block height that the attestation states." }
         form.inline action="/proof" {
-            (hidden(&[("account", account.as_str())]))
-            label { "As of block" input name="at" inputmode="numeric" placeholder="Latest" maxlength="20"; }
+            (hidden(&[("account", account)]))
+            (Field::new("at", "As of block", Kind::Number, at, mistake).placeholder("Latest"))
             (buttons("proof"))
         }
     } }
@@ -77,8 +77,8 @@ pub fn buttons(file: &str) -> Markup {
 async fn receipt(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(ReceiptParams { id, account, file, witnessed }): Query<ReceiptParams>,
-) -> Result<Response, ErrorPage> {
+    Params(ReceiptParams { id, account, file, witnessed }): Params<ReceiptParams>,
+) -> Result<Response, Problem> {
     if file == "request" {
         let found = unredacted(&visitor.caller, &request_id(&id)?).await?;
         visitor.caller.see_receipt(&found)?;
@@ -121,18 +121,25 @@ async fn receipt(
 async fn proof(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(ProofParams { account, at, file, witnessed }): Query<ProofParams>,
-) -> Result<Response, ErrorPage> {
+    Params(ProofParams { account, at, file, witnessed }): Params<ProofParams>,
+) -> Result<Response, Problem> {
     let account = account.trim();
     let at = at.trim();
-    let height = (!at.is_empty()).then(|| proof_height(at)).transpose()?;
     let witnessed = witnessed.unwrap_or_else(|| app.witnesses.are_configured());
-    match balance_proof(&app, &visitor.caller, account, height, witnessed).await {
+    let proven = async {
+        let height = (!at.is_empty()).then(|| proof_height(at)).transpose()?;
+        balance_proof(&app, &visitor.caller, account, height, witnessed).await
+    };
+    match proven.await.in_field("at") {
         Ok(body) if file == "proof" => Ok(download(&format!("balance-{account}-{}.txt", body.height), body.proof)),
         Ok(body) => Ok(redirect(&Link::of_proof(&body.proof).path)),
-        Err(problem) => {
+        Err(mistake) if !mistake.field.is_empty() && !at.is_empty() && mistake.problem.code != codes::NOT_WITNESSED => {
+            let form = balance_section(account, at, Some(&mistake));
+            Ok((mistake.problem.code(), page(&visitor, "/accounts", account, &form)).into_response())
+        }
+        Err(Mistake { problem, .. }) => {
             let again = url("/proof", &[("account", account), ("at", at), ("file", &file)]);
-            failure(&visitor, problem, "balance proof", &again)
+            failure(&visitor, *problem, "balance proof", &again)
         }
     }
 }
@@ -156,9 +163,9 @@ fn link_page(visitor: &Visitor, id: &str, receipt: &str, url: &str) -> Response 
 }
 
 /// Missing cosignatures get a page of their own, because the ledger is not unavailable. `again` repeats the request.
-fn failure(visitor: &Visitor, problem: Problem, what: &str, again: &str) -> Result<Response, ErrorPage> {
+fn failure(visitor: &Visitor, problem: Problem, what: &str, again: &str) -> Result<Response, Problem> {
     if problem.code != codes::NOT_WITNESSED {
-        return Err(ErrorPage(problem));
+        return Err(problem);
     }
     let body = html! {
         p.says.open role="status" {
@@ -175,8 +182,5 @@ fn failure(visitor: &Visitor, problem: Problem, what: &str, again: &str) -> Resu
 
 /// Redirects to a link of any length.
 pub fn redirect(to: &str) -> Response {
-    if to.len() > LOCATION_BYTES_MAX {
-        return html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (to) }; }.into_response();
-    }
-    Redirect::to(to).into_response()
+    if to.len() > LOCATION_BYTES_MAX { refresh(to) } else { Redirect::to(to).into_response() }
 }

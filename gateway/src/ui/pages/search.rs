@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::api::{AccountQuery, SearchEnd, SearchQuery, UNSUPPORTED};
+use raftbank_client::api::{AccountQuery, SearchEnd, SearchQuery};
 use raftbank_client::ledger::{Account, RequestId};
 use raftbank_client::{AccountPage, ApiError, Matcher, Moved, SearchPage};
 use serde::Deserialize;
@@ -21,7 +21,7 @@ use crate::position::Position;
 use crate::problem::Problem;
 use crate::rights::Rights;
 use crate::ui::shared::amounts::grouped;
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::error_page::Params;
 use crate::ui::shared::layout::{page_with_query, request, text, time, url};
 use crate::ui::shared::search_progress::stopped_early;
 use crate::ui::shared::session::Visitor;
@@ -47,8 +47,8 @@ pub fn router() -> Router<Arc<App>> {
 async fn search(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(wanted): Query<SearchParams>,
-) -> Result<Markup, ErrorPage> {
+    Params(wanted): Params<SearchParams>,
+) -> Result<Markup, Problem> {
     let q = wanted.q.trim();
     let page = |body: Markup| page_with_query(&visitor, "/search", "Search", q, &body);
     if q.is_empty() {
@@ -102,10 +102,10 @@ impl Matches {
         let text_query = SearchQuery { text: q.to_owned(), ..SearchQuery::default() };
         let mut matches = Self { is_first_page, exact, named, tagged: None, scanned: None, metadata_query, text_query };
         if cursors.scanned.is_none() {
-            matches.tagged = requests(visitor, matches.metadata_query.clone(), cursors.tagged).await?;
+            matches.tagged = Some(requests(visitor, matches.metadata_query.clone(), cursors.tagged).await?);
         }
         if cursors.tagged.is_none() {
-            matches.scanned = requests(visitor, matches.text_query.clone(), cursors.scanned).await?;
+            matches.scanned = Some(requests(visitor, matches.text_query.clone(), cursors.scanned).await?);
         }
         matches.remove_repeats(&visitor.caller.token.rights);
         Ok(matches)
@@ -153,7 +153,6 @@ impl SectionRows {
 /// `head` is the height of the chain, if the scan stopped early.
 fn sections(visitor: &Visitor, q: &str, matches: &Matches, rows: &SectionRows, head: Option<u64>) -> Markup {
     let Matches { is_first_page, exact, named, tagged, scanned, .. } = matches;
-    let are_nodes_too_old = tagged.is_none() && scanned.is_none();
     // The first page has no section for metadata if nothing matches.
     let tagged = tagged.as_ref().filter(|page| !is_first_page || !page.rows.is_empty() || page.end.next.is_some());
     let has_others = !is_first_page || exact.is_some() || named.is_some() || tagged.is_some();
@@ -162,9 +161,6 @@ fn sections(visitor: &Visitor, q: &str, matches: &Matches, rows: &SectionRows, h
         @if let Some(page) = named { (accounts_section(visitor, q, page)) }
         @if let Some(page) = tagged { (metadata_section(visitor, q, &rows.tagged, &page.end)) }
         @if let Some(page) = scanned { (scan_section(visitor, q, &rows.scanned, &page.end, head, has_others)) }
-        @if are_nodes_too_old {
-            p.says { "Until the nodes are upgraded, only exact ids and account names can be found." }
-        }
     }
 }
 
@@ -298,21 +294,15 @@ async fn by_name(app: &App, visitor: &Visitor, q: &str) -> Result<Option<Account
 async fn by_metadata(visitor: &Visitor, q: &str) -> Result<SearchQuery, Problem> {
     let by_value =
         |value: &str| SearchQuery { metadata: vec![(String::new(), value.to_owned())], ..SearchQuery::default() };
-    let Some((_, value)) = q.split_once(':').filter(|(_, value)| !value.is_empty()) else { return Ok(by_value(q)) };
+    let Some((_, value)) = q.split_once([':', '=']).filter(|(_, value)| !value.is_empty()) else {
+        return Ok(by_value(q));
+    };
     // A value such as a URL has a colon too.
-    let is_value = requests(visitor, by_value(q), None).await?.is_some_and(|page| !page.rows.is_empty());
+    let is_value = !requests(visitor, by_value(q), None).await?.rows.is_empty();
     Ok(if is_value { by_value(q) } else { SearchQuery { text: q.to_owned(), ..by_value(value) } })
 }
 
-/// `None` if the node is too old to search.
-async fn requests(
-    visitor: &Visitor,
-    query: SearchQuery,
-    after: Option<Position>,
-) -> Result<Option<SearchPage>, Problem> {
+async fn requests(visitor: &Visitor, query: SearchQuery, after: Option<Position>) -> Result<SearchPage, Problem> {
     let before = after.map(|cursor| (cursor.height, cursor.index));
-    match find(&visitor.caller, SearchQuery { before, limit: ROWS_MAX, ..query }).await {
-        Err(problem) if problem.code == UNSUPPORTED => Ok(None),
-        page => page.map(Some),
-    }
+    find(&visitor.caller, SearchQuery { before, limit: ROWS_MAX, ..query }).await
 }

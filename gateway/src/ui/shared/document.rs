@@ -37,6 +37,18 @@ pub fn download(name: &str, body: impl IntoResponse) -> Response {
     ([(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, &format!("attachment; filename=\"{name}\""))], body).into_response()
 }
 
+/// A file's name from those of these parts that are not empty.
+pub fn file_name(parts: &[&str], extension: &str) -> String {
+    let parts: Vec<_> =
+        parts.iter().map(|part| part.trim_end_matches(['*', ':'])).filter(|part| !part.is_empty()).collect();
+    format!("{}.{extension}", parts.join("-"))
+}
+
+/// A redirect that the browser makes as a navigation from this site, and whose URL may have any length.
+pub fn refresh(to: &str) -> Response {
+    html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (to) }; }.into_response()
+}
+
 /// A page without navigation, which needs no login.
 pub fn bare(title: &str, body: &Markup) -> Markup {
     document(title, "/", &html! {}, &html! { h1 { (title) } (body) })

@@ -51,13 +51,25 @@ fn frame(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Mark
             a href=(to) aria-current=[(to == section).then_some("page")] { (name) }
         } }
     };
-    document(title, home(rights), &top, body)
+    let body = html! {
+        (visitor.notice)
+        @if let Some(doubt) = &visitor.doubt { p #doubt .says.open role="status" {
+            "An earlier request may or may not have been executed. " a href=(doubt) { "Check it" } " before you repeat it."
+        } }
+        (body)
+    };
+    document(title, home(rights), &top, &body)
 }
 
 /// A path with a query. Empty values are left out.
 pub fn url(path: &str, pairs: &[(&str, &str)]) -> String {
     let pairs: Vec<_> = pairs.iter().filter(|(_, value)| !value.is_empty()).collect();
-    format!("{path}?{}", serde_urlencoded::to_string(pairs).unwrap_or_default())
+    format!("{path}?{}", serde_urlencoded::to_string(pairs).unwrap_or_default()).trim_end_matches('?').to_owned()
+}
+
+/// A URL with one more parameter, which must need no escaping.
+pub fn with_pair(url: &str, name: &str, value: &str) -> String {
+    format!("{url}{}{name}={value}", if url.contains('?') { '&' } else { '?' })
 }
 
 /// The hidden CSRF token that every form must carry.
@@ -140,14 +152,4 @@ pub fn count(count: impl Into<u64>, noun: &str) -> String {
 /// A timestamp to the second, with the ledger's time zone.
 pub fn time(visitor: &Visitor, ms: u64) -> Markup {
     html! { time datetime=(when::utc(ms)) { (visitor.calendar.time(ms)) } }
-}
-
-/// The warning on a page that no quorum has confirmed.
-pub fn stale_notice(is_stale: bool) -> Markup {
-    html! { @if is_stale {
-        p #stale .says.open role="status" {
-            "Possibly stale: this gateway's node cannot reach a quorum, so recent payments, refunds and captures may "
-            "be missing. See the " a href="/" { "Cluster page" } "."
-        }
-    } }
 }

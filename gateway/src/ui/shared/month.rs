@@ -2,8 +2,11 @@
 
 use std::fmt;
 
+use raftbank_client::api::When;
 use raftbank_client::ledger::Day;
+use raftbank_client::{Calendar, Span};
 
+use super::field::{InField, Mistake};
 use crate::problem::Problem;
 
 /// A month of the calendar, from 1970 on.
@@ -71,6 +74,37 @@ pub fn day_at(ordinal: u32) -> Day {
 pub fn date_field(text: &str) -> Result<Option<Day>, Problem> {
     let wrong = || Problem::usage("bad_range", format!("invalid date {text:?}; expected YYYY-MM-DD"));
     Some(text.trim()).filter(|text| !text.is_empty()).map(|text| Day::parse(text).ok_or_else(wrong)).transpose()
+}
+
+/// Reads the date fields `from` and `to`, which may be empty.
+pub fn date_range(from: &str, to: &str) -> Result<(Option<Day>, Option<Day>), Mistake> {
+    match (date_field(from).in_field("from")?, date_field(to).in_field("to")?) {
+        (Some(first), Some(last)) if first > last => {
+            Err(Mistake::new("from", format!("the range starts on {first}, after its end on {last}")))
+        }
+        range => Ok(range),
+    }
+}
+
+/// The days of a file, for its name.
+pub fn days_in_name(first: Option<Day>, last: Option<Day>) -> String {
+    match (first, last) {
+        (None, None) => String::new(),
+        (Some(first), None) => format!("from-{first}"),
+        (None, Some(last)) => format!("to-{last}"),
+        (Some(first), Some(last)) => format!("{first}-to-{last}"),
+    }
+}
+
+/// The span of these value dates.
+pub fn span(first: Option<Day>, last: Option<Day>) -> Span {
+    let [from, to] = [first, last].map(|day| day.map(|day| When::Day(day.number())));
+    Span { from, to }
+}
+
+/// The last day of a statement or journal of this span: one that has begun ends today at the latest.
+pub fn true_end(calendar: &Calendar, span: Span) -> Option<Day> {
+    if let Some(When::Day(number)) = calendar.bounds(span).1 { Day::of_number(number) } else { None }
 }
 
 impl fmt::Display for Month {

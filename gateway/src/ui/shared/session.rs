@@ -1,24 +1,23 @@
-//! Login and CSRF protection. The token is kept in an `HttpOnly` cookie. Every form carries a CSRF token that is
+//! Sessions and CSRF protection. The token is kept in an `HttpOnly` cookie. Every form carries a CSRF token that is
 //! derived from it, so no other site can submit one in the user's name.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::extract::{FromRequest, FromRequestParts, Query, Request, State};
-use axum::http::header::{COOKIE, HeaderMap, LOCATION, SET_COOKIE};
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::http::header::{COOKIE, HeaderMap, REFERER};
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode, Version};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
-use axum::{Extension, Router};
-use maud::{DOCTYPE, Markup, html};
+use axum::http::{Method, StatusCode, Uri};
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
 use raftbank_client::Calendar;
 use raftbank_client::ledger::Hash;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::document::bare;
-use super::error_page::{ErrorPage, alert};
+use super::document::refresh;
+use super::layout::url;
+use super::{form, quorum};
 use crate::api::input::Whole;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
@@ -27,9 +26,13 @@ use crate::proxy;
 use crate::rights::{Rights, Role};
 
 /// The name of the session cookie, which holds the token.
-const COOKIE_NAME: &str = "raftbank";
+pub const COOKIE_NAME: &str = "raftbank";
+/// The query parameter that makes a page say that the last click was lost to an ended session.
+pub const UNSENT: &str = "unsent";
+/// The query parameter with the id that a page confirms.
+pub const DONE: &str = "done";
 
-/// A logged-in user.
+/// A logged-in user. As an extractor, it also waits until the node has every acknowledged write, or fails at once.
 pub struct Visitor {
     /// The user's token and its permissions.
     pub caller: Caller,
@@ -37,56 +40,63 @@ pub struct Visitor {
     pub guard: String,
     /// Pages show dates and times by the ledger's calendar.
     pub calendar: Calendar,
+    /// What has become of the last click, for the top of the page.
+    pub notice: Markup,
+    /// The URL of a form whose outcome is unknown.
+    pub doubt: Option<String>,
+    is_https: bool,
 }
+
+/// The visitor of a page that has something to show even without a quorum.
+pub struct LoggedIn(pub Visitor);
 
 /// A submitted form with a valid CSRF token, and its sender.
 pub struct Submitted<T>(pub Visitor, pub T);
 
-#[derive(Deserialize)]
-struct CsrfField {
-    #[serde(default)]
-    guard: String,
-}
-
-#[derive(Deserialize)]
-struct LogIn {
-    token: String,
-    #[serde(default)]
-    to: String,
-}
-
-#[derive(Deserialize)]
-struct LogOut {}
-
-#[derive(Deserialize)]
-struct LoginParams {
-    #[serde(default)]
-    to: String,
-}
-
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/login", get(login_form).post(log_in)).route("/logout", post(log_out))
+impl Visitor {
+    /// The `Set-Cookie` header for [`Visitor::doubt`].
+    pub fn doubt_cookie(&self, url: &str) -> String {
+        set_cookie(&doubt_cookie_name(&self.guard), url, self.is_https)
+    }
 }
 
 impl FromRequestParts<Arc<App>> for Visitor {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Response> {
-        let here = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+        let LoggedIn(visitor) = LoggedIn::from_request_parts(parts, app).await?;
+        quorum::catch_up(app).await.map_err(IntoResponse::into_response)?;
+        Ok(visitor)
+    }
+}
+
+impl FromRequestParts<Arc<App>> for LoggedIn {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Response> {
         let Some(secret) = secret(&parts.headers) else {
-            // Browsers withhold the cookie after a link from another site. So the page reloads itself, but without the
-            // link's query: no other site may prefill a payment.
-            if parts.method == Method::GET && fetch_site(&parts.headers) == Some("cross-site") {
-                let again = html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (parts.uri.path()) }; };
-                return Err(again.into_response());
-            }
-            return Err(to_log_in(if parts.method == Method::GET { here } else { "/" }));
+            // Browsers withhold the cookie after a link from another site, so the page reloads itself.
+            let is_link = parts.method == Method::GET && is_from_another_site(&parts.headers);
+            return Err(if is_link { refresh(&without_notices(&parts.uri)) } else { to_log_in(parts) });
         };
-        match Caller::with_secret(app, secret, peer(parts.extensions.get())).await {
-            Ok(caller) => Ok(Self { caller, guard: guard(secret), calendar: app.calendar().await }),
-            Err(problem) if problem.status == StatusCode::UNAUTHORIZED => Err(to_log_in(here)),
-            Err(problem) => Err(ErrorPage(problem).into_response()),
+        let caller = Caller::with_secret(app, secret, peer(parts)).await.map_err(|problem| match problem.status {
+            401 => to_log_in(parts),
+            _ => problem.into_response(),
+        })?;
+        let guard = guard(secret);
+        let doubt = cookie(&parts.headers, &doubt_cookie_name(&guard)).map(|url| local_path(url).to_owned());
+        let is_https = is_https(app, parts);
+        let mut visitor = Visitor { caller, guard, calendar: app.calendar().await, notice: html! {}, doubt, is_https };
+        let query: BTreeMap<String, String> =
+            parse(parts.uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
+        if query.contains_key(UNSENT) {
+            visitor.notice = html! { p #unsent .says.open role="status" {
+                "Your session had ended, so your last click was not executed."
+            } };
+        } else if let Some(id) = query.get(DONE) {
+            visitor.notice = form::confirmation(&visitor, id).await.unwrap_or_default();
         }
+        Ok(Self(visitor))
     }
 }
 
@@ -95,124 +105,96 @@ impl<T: DeserializeOwned> FromRequest<Arc<App>> for Submitted<T> {
 
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Response> {
         let (mut parts, body) = request.into_parts();
-        let visitor = Visitor::from_request_parts(&mut parts, app).await?;
+        let LoggedIn(visitor) = LoggedIn::from_request_parts(&mut parts, app).await?;
         let body = Whole::from_request(Request::from_parts(parts, body), app).await;
-        let Whole(body) = body.map_err(|problem| ErrorPage(problem).into_response())?;
+        let Whole(body) = body.map_err(IntoResponse::into_response)?;
+        let given = parse::<BTreeMap<String, String>>(&body).unwrap_or_default().remove("guard").unwrap_or_default();
         // Comparing hashes makes the timing independent of the secret.
-        let given = form::<CsrfField>(&body).map_or(Hash::ZERO, |form| Hash::of(&[form.guard.as_bytes()]));
-        if given != Hash::of(&[visitor.guard.as_bytes()]) {
+        if Hash::of(&[given.as_bytes()]) != Hash::of(&[visitor.guard.as_bytes()]) {
             tracing::warn!(token = %visitor.caller.token.name, "form rejected: invalid CSRF token");
-            let why = "invalid CSRF token: the form is stale or came from another site. Log in and try again";
-            return Err(ErrorPage(Problem::new(StatusCode::FORBIDDEN, "foreign_form", why)).into_response());
+            let why = "this click was not executed: its page belongs to an earlier login or to another site, so its \
+                       CSRF token is invalid. Go back, reload the page, and try again";
+            return Err(Problem::new(StatusCode::FORBIDDEN, "foreign_form", why).into_response());
         }
-        Ok(Self(visitor, form(&body).map_err(IntoResponse::into_response)?))
+        Ok(Self(visitor, parse(&body).map_err(IntoResponse::into_response)?))
     }
 }
 
 /// Parses a form, ignoring unknown fields.
-fn form<T: DeserializeOwned>(body: &[u8]) -> Result<T, ErrorPage> {
-    serde_urlencoded::from_bytes(body).map_err(|error| Problem::usage("bad_form", error.to_string()).into())
+pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
+    serde_urlencoded::from_bytes(body).map_err(|error| Problem::usage("bad_form", error.to_string()))
 }
 
 fn guard(secret: &str) -> String {
     Hash::of(&[b"raftbank/page/1\n", secret.as_bytes()]).to_string()
 }
 
+/// It depends on the token, because a colleague may log in at the same browser.
+fn doubt_cookie_name(guard: &str) -> String {
+    format!("{COOKIE_NAME}-doubt-{}", &Hash::of(&[guard.as_bytes()]).to_string()[..8])
+}
+
 /// The secret in the session cookie.
 pub fn secret(headers: &HeaderMap) -> Option<&str> {
+    cookie(headers, COOKIE_NAME)
+}
+
+fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(';'));
     let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
-    pairs.find(|(name, value)| *name == COOKIE_NAME && !value.is_empty()).map(|(_, value)| value)
+    pairs.find(|(name, value)| *name == wanted && !value.is_empty()).map(|(_, value)| value)
 }
 
-/// The `Sec-Fetch-Site` header of newer browsers.
-fn fetch_site(headers: &HeaderMap) -> Option<&str> {
-    headers.get("sec-fetch-site")?.to_str().ok()
+/// A `Set-Cookie` header. An empty value removes the cookie.
+pub fn set_cookie(name: &str, value: &str, is_https: bool) -> String {
+    let secure = if is_https { "; Secure" } else { "" };
+    let age = if value.is_empty() { "; Max-Age=0" } else { "" };
+    format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{age}")
 }
 
-fn peer(peer: Option<&Peer>) -> IpAddr {
-    peer.map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0)
+pub fn is_https(app: &App, parts: &Parts) -> bool {
+    proxy::is_https(&app.config.http, parts.version, &parts.headers)
 }
 
-fn to_log_in(to: &str) -> Response {
-    let to = serde_urlencoded::to_string([("to", to)]).unwrap_or_default();
-    (StatusCode::SEE_OTHER, [(LOCATION, format!("/login?{to}"))]).into_response()
+/// Whether another site has caused a request. Browsers tell this only over HTTPS and to `localhost`.
+pub fn is_from_another_site(headers: &HeaderMap) -> bool {
+    headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site")
+}
+
+pub fn peer(parts: &Parts) -> IpAddr {
+    parts.extensions.get::<Peer>().map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0)
+}
+
+/// The page on which the visitor has clicked.
+pub fn previous_page(headers: &HeaderMap) -> Option<String> {
+    let referrer = headers.get(REFERER).filter(|_| !is_from_another_site(headers))?;
+    Some(without_notices(&Uri::try_from(referrer.as_bytes()).ok()?))
+}
+
+/// The path and the query of a page, without what it has said about an earlier click.
+fn without_notices(uri: &Uri) -> String {
+    let pairs: Vec<(String, String)> = parse(uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
+    let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    url(local_path(uri.path()), &pairs.filter(|(name, _)| ![DONE, UNSENT].contains(name)).collect::<Vec<_>>())
+}
+
+/// A form cannot be posted again after the login, so the visitor returns to its page.
+fn to_log_in(parts: &Parts) -> Response {
+    let to = match (&parts.method, parts.uri.path()) {
+        (_, "/logout") => "/login".to_owned(),
+        (&Method::POST, _) => {
+            url("/login", &[("to", &previous_page(&parts.headers).unwrap_or_default()), (UNSENT, "true")])
+        }
+        _ => url("/login", &[("to", &without_notices(&parts.uri))]),
+    };
+    Redirect::to(&to).into_response()
 }
 
 /// Returns `to` if it is a local path, or else `/`, to prevent open redirects.
-fn local_path(to: &str) -> &str {
+pub fn local_path(to: &str) -> &str {
     let is_local =
         to.starts_with('/') && !to.starts_with("//") && to.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     if is_local { to } else { "/" }
-}
-
-fn cookie(is_https: bool, value: &str, age: &str) -> String {
-    let secure = if is_https { "; Secure" } else { "" };
-    format!("{COOKIE_NAME}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{age}")
-}
-
-async fn login_form(Query(LoginParams { to }): Query<LoginParams>) -> Markup {
-    page(&to, None)
-}
-
-async fn log_in(
-    State(app): State<Arc<App>>,
-    peer: Option<Extension<Peer>>,
-    version: Version,
-    headers: HeaderMap,
-    Whole(body): Whole,
-) -> Response {
-    let LogIn { token, to } = match form(&body) {
-        Ok(form) => form,
-        Err(error) => return error.into_response(),
-    };
-    let token = token.trim();
-    let caller = match fetch_site(&headers) {
-        // Prevents login CSRF: an attacker could watch what a victim does under the attacker's token.
-        Some("cross-site" | "same-site") => {
-            Err(Problem::new(StatusCode::FORBIDDEN, "foreign_form", "cross-site login rejected"))
-        }
-        _ => Caller::with_secret(&app, token, self::peer(peer.as_deref())).await,
-    };
-    match caller {
-        Ok(caller) => {
-            let to = Some(local_path(&to)).filter(|to| *to != "/").unwrap_or(home(&caller.token.rights));
-            let is_https = proxy::is_https(&app.config.http, version, &headers);
-            let headers = [(SET_COOKIE, cookie(is_https, token, "")), (LOCATION, to.to_owned())];
-            (StatusCode::SEE_OTHER, headers).into_response()
-        }
-        Err(problem) => (problem.code(), page(&to, Some(&problem))).into_response(),
-    }
-}
-
-async fn log_out(
-    State(app): State<Arc<App>>,
-    version: Version,
-    headers: HeaderMap,
-    Submitted(..): Submitted<LogOut>,
-) -> Response {
-    let is_https = proxy::is_https(&app.config.http, version, &headers);
-    let headers = [(SET_COOKIE, cookie(is_https, "", "; Max-Age=0")), (LOCATION, "/login".to_owned())];
-    (StatusCode::SEE_OTHER, headers).into_response()
-}
-
-fn page(to: &str, problem: Option<&Problem>) -> Markup {
-    bare(
-        "Log in",
-        &html! {
-            @if let Some(problem) = problem { (alert(&problem.detail)) }
-            form.card.fields method="post" action="/login" {
-                input type="hidden" name="to" value=(local_path(to));
-                label {
-                    "API token"
-                    input type="password" name="token" required autofocus autocomplete="current-password";
-                }
-                button.main { "Log in" }
-                p.faint { "An operator can create a token with " code { "raftbank-httpd token add NAME --role read" } }
-            }
-            p { a href="/check" { "Verify a receipt" } " without logging in." }
-        },
-    )
 }
 
 /// The start page that suits a token's roles.

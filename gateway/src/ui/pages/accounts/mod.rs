@@ -1,24 +1,26 @@
 //! The list of accounts.
 
 mod account;
+mod freeze;
 mod open;
 mod statement;
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::AccountPage;
-use raftbank_client::api::{AccountQuery, UNSUPPORTED};
+use raftbank_client::api::AccountQuery;
 use raftbank_client::ledger::Totals;
 use serde::Deserialize;
 
 use crate::app::App;
 use crate::problem::Problem;
 use crate::ui::shared::amounts::{balance, grouped};
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::form;
 use crate::ui::shared::layout::{account, badge, count, page, url};
 use crate::ui::shared::session::Visitor;
 
@@ -38,16 +40,17 @@ struct AccountsParams {
 pub fn router() -> Router<Arc<App>> {
     Router::new()
         .route("/accounts", get(list))
-        .merge(account::router())
-        .merge(open::router())
+        .route("/account", get(account::show))
+        .merge(form::routes::<open::Open>())
+        .merge(form::routes::<freeze::Freeze>())
         .merge(statement::router())
 }
 
 async fn list(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(AccountsParams { find, after }): Query<AccountsParams>,
-) -> Result<Markup, ErrorPage> {
+    Params(AccountsParams { find, after }): Params<AccountsParams>,
+) -> Result<Markup, Problem> {
     let rights = &visitor.caller.token.rights;
     let query = AccountQuery { after, contains: find.trim().to_owned(), limit: ROWS_MAX, ..AccountQuery::default() };
     let found = app.accounts(query.clone(), rights).await?;
@@ -84,10 +87,7 @@ pub async fn totals(visitor: &Visitor, query: AccountQuery, page: &AccountPage) 
     } else {
         let query = AccountQuery { patterns: visitor.caller.token.rights.patterns(), ..query };
         let _turn = visitor.caller.short_read().await?;
-        totals = match visitor.caller.client().account_totals(query, page.height).await {
-            Err(error) if error.code == UNSUPPORTED => return Ok(html! {}),
-            totals => totals?,
-        };
+        totals = visitor.caller.client().account_totals(query, page.height).await?;
     }
     Ok(html! { dl.figures #total { @for total in totals.rows() { div {
         dt { "Total of " (count(total.accounts, "account")) }

@@ -1,111 +1,92 @@
-//! Opening an account. Its name and asset are permanent, so it is reviewed first.
+//! The form that opens an account, or reopens a closed one.
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::Query;
-use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::http::StatusCode;
 use maud::{Markup, html};
-use raftbank_client::bodies::{Amount, NewStep};
-use raftbank_client::ledger::Operation;
-use raftbank_client::{Form, account, request_id};
-use serde::Deserialize;
+use raftbank_client::bodies::NewStep;
+use raftbank_client::ledger::{Account, Assets, Operation, RequestId};
+use raftbank_client::{Form, account};
 
 use crate::api::write::Write;
-use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Role;
-use crate::ui::shared::amounts::{grouped, ungrouped};
-use crate::ui::shared::error_page::{ErrorPage, problem_alert};
-use crate::ui::shared::form_id::fresh_id;
-use crate::ui::shared::layout::{page, url};
-use crate::ui::shared::review::{Confirmation, Review};
-use crate::ui::shared::session::{Submitted, Visitor};
+use crate::ui::shared::amounts::grouped;
+use crate::ui::shared::field::{InField, Kind, Mistake};
+use crate::ui::shared::form::{self, Action, Input, Review};
+use crate::ui::shared::layout::url;
+use crate::ui::shared::session::Visitor;
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct OpenForm {
-    /// An account is opened only once, so the key is made at the review and is in no URL.
-    id: String,
-    account: String,
-    asset: String,
-    overdraft: String,
+pub struct Open {
+    assets: Assets,
+    /// The account has existed before.
+    is_known: bool,
 }
 
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/open", get(edit).post(open)).route("/open/review", get(review))
-}
+impl Action for Open {
+    const PATH: &'static str = "/open";
+    const SECTION: &'static str = "/accounts";
+    const TITLE: &'static str = "Open an account";
 
-impl OpenForm {
-    fn fields(&self) -> [(&str, &str); 4] {
-        [("account", &self.account), ("asset", &self.asset), ("overdraft", &self.overdraft), ("id", &self.id)]
+    fn origin(_: &Input) -> (&'static str, String) {
+        ("All accounts", "/accounts".to_owned())
     }
 
-    async fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
-        let typed = ungrouped(&self.overdraft);
-        let step = NewStep::Open {
-            account: account(self.account.trim())?.to_string(),
-            asset: Some(self.asset.clone()).filter(|code| !code.is_empty()),
-            overdraft: (!typed.is_empty()).then(|| Amount::Typed(typed.to_string())),
+    fn summary(input: &Input) -> String {
+        format!("Opening of account {}", input.get("account"))
+    }
+
+    fn result(input: &Input) -> String {
+        url("/account", &[("name", input.get("account"))])
+    }
+
+    async fn load(visitor: &Visitor, input: &mut Input) -> Result<Self, Problem> {
+        let rights = &visitor.caller.token.rights;
+        if !rights.may_open() {
+            return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", "your token is not allowed to open accounts"));
+        }
+        let name = Account::parse(input.get("account")).ok().filter(|name| rights.sees(name));
+        let (assets, of_name) = visitor.caller.client().assets(&Vec::from_iter(&name)).await?;
+        Ok(Self { assets, is_known: of_name.iter().any(Option::is_some) })
+    }
+
+    fn edit(&self, visitor: &Visitor, input: &Input) -> Option<Markup> {
+        let assets: Vec<_> = self.assets.iter().map(|asset| (asset.to_string(), asset.to_string())).collect();
+        let fields = html! {
+            (input.field("account", "Name", Kind::Name).hint("it cannot be changed later").required())
+            @if assets.len() > 1 { (input.field("asset", "Asset", Kind::Choice(assets))) }
+            @if visitor.caller.token.rights.has(Role::Operate) {
+                (input.field("overdraft", "Overdraft limit", Kind::Name).hint("an amount, or “unlimited”; default: 0"))
+            }
+            button.main { "Review" }
         };
-        Write::of(&visitor.caller, request_id(&self.id)?, None, &[step], Form::Single).await
+        Some(input.form(&[], &fields))
     }
-}
 
-async fn edit(visitor: Visitor, Query(form): Query<OpenForm>) -> Result<Markup, ErrorPage> {
-    draw(&visitor, &form, &html! {}).await
-}
+    async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, input: &Input) -> Result<Write<'a>, Mistake> {
+        let step = NewStep::Open {
+            account: account(input.get("account")).in_field("account")?.to_string(),
+            asset: Some(input.get("asset").to_owned()).filter(|code| !code.is_empty()),
+            overdraft: input.amount("overdraft"),
+        };
+        Ok(Write::of(&visitor.caller, id, None, &[step], Form::Single).await?)
+    }
 
-async fn review(visitor: Visitor, Query(form): Query<OpenForm>) -> Result<Response, ErrorPage> {
-    let form = OpenForm { id: fresh_id(&visitor), ..form };
-    let review = match async { Review::of(&visitor, &form.write(&visitor).await?).await }.await {
-        Ok(review) => review,
-        Err(problem) => {
-            return Ok((problem.code(), draw(&visitor, &form, &problem_alert(&problem)).await?).into_response());
+    fn describe(&self, _: &Visitor, _: &Input, review: &mut Review) {
+        (review.title, review.label) = ("Review account", "Open account");
+        if self.is_known {
+            (review.title, review.label) = ("Reopen this account?", "Reopen account");
+            review.effect = html! { p { "This account exists and is closed. It is reopened with its whole history." } };
         }
-    };
-    let details = html! { @if let Operation::Open { account, asset, overdraft } = &review.entry.request.operation {
-        dt { "Account" } dd { strong { (account) } }
-        @if !asset.is_none() { dt { "Asset" } dd { (asset) } }
-        dt { "Overdraft limit" } dd { (grouped(&asset.show_overdraft(*overdraft))) }
-    } };
-    let fields = form.fields();
-    let back = url("/open", &fields[..3]);
-    let confirmation = Confirmation { action: "/open", fields: &fields, label: "Open account", back: ("Edit", &back) };
-    Ok(page(&visitor, "/accounts", "Review account", &review.draw(&visitor, &details, &confirmation)).into_response())
-}
-
-async fn open(Submitted(visitor, form): Submitted<OpenForm>) -> Result<Redirect, ErrorPage> {
-    form.write(&visitor).await?.send().await?;
-    Ok(Redirect::to(&url("/account", &[("name", form.account.trim())])))
-}
-
-async fn draw(visitor: &Visitor, form: &OpenForm, notice: &Markup) -> Result<Markup, ErrorPage> {
-    let rights = &visitor.caller.token.rights;
-    let (assets, _) = visitor.caller.client().assets(&[]).await?;
-    let assets: Vec<_> = assets.iter().collect();
-    let body = html! {
-        (notice)
-        @if rights.may_open() {
-            form.card.narrow action="/open/review" { div.fields {
-                label {
-                    span { "Name " span.faint { "(it cannot be changed later)" } }
-                    input name="account" value=(form.account) required maxlength="64" pattern="[a-zA-Z0-9._:\\-]+"
-                        autocomplete="off" autocapitalize="off";
-                }
-                @if assets.len() > 1 { label { "Asset" select name="asset" { @for asset in &assets {
-                    option selected[asset.code() == form.asset] { (asset) }
-                } } } }
-                @if rights.need(Role::Operate).is_ok() { label {
-                    span { "Overdraft limit " span.faint { "(an amount, or “unlimited”; default: 0)" } }
-                    input name="overdraft" value=(form.overdraft) autocomplete="off";
-                } }
-                button.main { "Review" }
-            } }
-        } @else {
-            p.says { "Your token is not allowed to open accounts." }
+        if let Operation::Open { account, asset, overdraft } = &review.entry.request.operation {
+            review.details = html! {
+                dt { "Account" } dd { strong { (account) } }
+                @if !asset.is_none() { dt { "Asset" } dd { (asset) } }
+                dt { "Overdraft limit" } dd { (grouped(&asset.show_overdraft(*overdraft))) }
+            };
         }
-    };
-    Ok(page(visitor, "/accounts", "Open an account", &body))
+    }
+
+    fn blame(&self, input: &Input, problem: Problem) -> Mistake {
+        let mistake = form::blame(input, problem);
+        if mistake.field == "amount" { Mistake { field: "overdraft".to_owned(), ..mistake } } else { mistake }
+    }
 }

@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
 use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::api::When;
 use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, Refusal, RequestId};
 use raftbank_client::{AccountSummary, ApiError, Calendar, Culprit, Posting, Span, StatementHeader, account as name};
 use raftbank_frontend::payment::State;
@@ -19,10 +17,11 @@ use crate::app::App;
 use crate::problem::Problem;
 use crate::ui::shared::amounts::{balance, change, grouped, number};
 use crate::ui::shared::balance_chart;
-use crate::ui::shared::document::download;
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::document::{download, file_name};
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::field::{Field, Kind, Mistake};
 use crate::ui::shared::layout::{account, account_between, badge, count, forced, hidden, note, url};
-use crate::ui::shared::month::{Month, date_field, day_at, ordinal};
+use crate::ui::shared::month::{Month, date_range, day_at, days_in_name, ordinal, span, true_end};
 use crate::ui::shared::payment_summary::tone;
 use crate::ui::shared::session::Visitor;
 
@@ -55,31 +54,39 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/statement.csv", get(csv))
 }
 
+impl StatementParams {
+    /// The form that selects a range. Without one, it shows what was typed.
+    pub fn form(&self, range: Option<[&str; 2]>, mistake: Option<&Mistake>) -> Markup {
+        let [from, to] = range.unwrap_or([&self.from, &self.to]);
+        html! { form.inline action="/account" {
+            (hidden(&[("name", &self.name)]))
+            (Field::new("from", "From", Kind::Date, from, mistake))
+            (Field::new("to", "To", Kind::Date, to, mistake))
+            button { "Show" }
+        } }
+    }
+}
+
 impl Range {
-    fn of(StatementParams { month, from, to, .. }: &StatementParams, today: Day) -> Result<Self, Problem> {
-        let wrong = |why: String| Problem::usage("bad_range", why);
-        let month = match (month.as_str(), date_field(from)?, date_field(to)?) {
-            ("", None, None) => Month::of(today),
-            ("", Some(first), Some(last)) if first > last => {
-                return Err(wrong(format!("the range starts on {first}, after its end on {last}")));
-            }
-            ("", first, last) => {
+    fn of(StatementParams { month, from, to, .. }: &StatementParams, today: Day) -> Result<Self, Mistake> {
+        let wrong = || Mistake::new("month", format!("invalid month {month:?}; expected YYYY-MM"));
+        let month = match (month.as_str(), date_range(from, to)?) {
+            ("", (None, None)) => Month::of(today),
+            ("", (first, last)) => {
                 return Ok(Self { first, last: last.unwrap_or(first.map_or(today, |first| first.max(today))) });
             }
-            _ => Month::parse(month).ok_or_else(|| wrong(format!("invalid month {month:?}; expected YYYY-MM")))?,
+            _ => Month::parse(month).ok_or_else(wrong)?,
         };
         let (first, last) = month.days();
         Ok(Self { first: Some(first), last })
     }
 
     fn span(self) -> Span {
-        Span { from: self.first.map(|first| When::Day(first.number())), to: Some(When::Day(self.last.number())) }
+        span(self.first, Some(self.last))
     }
 
-    /// The last day in the statement: one that has begun ends today.
     fn end(self, calendar: &Calendar) -> Day {
-        let Some(When::Day(number)) = calendar.bounds(self.span()).1 else { return self.last };
-        Day::of_number(number).unwrap_or(self.last)
+        true_end(calendar, self.span()).unwrap_or(self.last)
     }
 
     /// The month, if it is exactly one.
@@ -89,38 +96,41 @@ impl Range {
     }
 }
 
-/// The statement, after the future-dated payments if it reaches today.
+/// The statement, after the future-dated payments if it reaches today. The visitor must have access to the account.
 ///
 /// # Errors
-/// The range is invalid, the visitor may not see the account, or no node responds.
-pub async fn sections(visitor: &Visitor, params: &StatementParams) -> Result<Markup, Problem> {
+/// The range is invalid, or no node responds.
+pub async fn sections(visitor: &Visitor, account: &Account, params: &StatementParams) -> Result<Markup, Mistake> {
     let today = visitor.calendar.today();
     let range = Range::of(params, today)?;
     let caller = &visitor.caller;
-    let account = name(&params.name)?;
-    caller.see(&account)?;
+    let end = range.end(&visitor.calendar);
     let client = caller.client();
     let _place = caller.long_read().await?;
-    client.catch_up().await?;
-    let summary =
-        client.account_summary(account, range.span(), params.until.map(|until| until.max(1)), ROWS_MAX as usize);
+    let summary = client.account_summary(
+        account.clone(),
+        range.span(),
+        params.until.map(|until| until.max(1)),
+        ROWS_MAX as usize,
+    );
     let AccountSummary { header, mut postings, chart } =
         summary.await.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
     let future = if header.ends_today {
-        future_dated(visitor, &header, range.end(&visitor.calendar)).await?
+        future_dated(visitor, &header, end).await?
     } else {
         html! {}
     };
     let rows = rows(visitor, header.asset, range, &postings).await?;
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
-    let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end(&visitor.calendar)));
+    let chart = first.map(|first| balance_chart::draw(&header, &chart, first, end));
     let navigation = Navigation::new(&params.name, range);
     Ok(html! {
         (future)
         section.card #statement {
             (navigation.heading(today))
-            (navigation.range_form())
+            (params.form(Some([&navigation.from, &navigation.to]), None))
+            @if end != range.last { p.faint { "This statement ends today, on " time { (end) } ", without future-dated payments." } }
             (figures(&header))
             @if let Some(chart) = chart { (chart) }
             @if header.turnover.lines == 0 { p.faint { "No activity in this range." } } @else {
@@ -174,15 +184,6 @@ impl<'a> Navigation<'a> {
                 a href=(in_month(Month::of(today))) { "This month" }
             }
             a href=(self.link("/statement.csv", "")) { "Download CSV" }
-        } }
-    }
-
-    fn range_form(&self) -> Markup {
-        html! { form.inline action="/account" {
-            (hidden(&[("name", self.account)]))
-            label { "From" input type="date" name="from" value=(self.from); }
-            label { "To" input type="date" name="to" value=(self.to); }
-            button { "Show" }
         } }
     }
 
@@ -352,13 +353,10 @@ fn badges(posting: &Posting, hold: Option<&Pending>) -> Markup {
 }
 
 /// The file that `bankctl -o csv --excel statement` writes.
-async fn csv(visitor: Visitor, Query(params): Query<StatementParams>) -> Result<Response, ErrorPage> {
-    let range = Range::of(&params, visitor.calendar.today())?;
+async fn csv(visitor: Visitor, Params(params): Params<StatementParams>) -> Result<Response, Problem> {
+    let range = Range::of(&params, visitor.calendar.today()).map_err(|mistake| *mistake.problem)?;
     let body = statement::csv(visitor.caller, name(&params.name)?, range.span()).await?;
-    let days = match (range.month(), range.first) {
-        (Some(month), _) => month.to_string(),
-        (None, Some(first)) => format!("{first}-to-{}", range.last),
-        (None, None) => format!("to-{}", range.last),
-    };
-    Ok(download(&format!("{}-{days}.csv", params.name), body))
+    let range = Range { last: range.end(&visitor.calendar), ..range };
+    let days = range.month().map_or_else(|| days_in_name(range.first, Some(range.last)), |month| month.to_string());
+    Ok(download(&file_name(&[&params.name, &days], "csv"), body))
 }

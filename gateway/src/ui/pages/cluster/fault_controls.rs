@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use raftbank_client::api::{FailKind, LinkCommand, PartitionCommand};
 use raftbank_client::ledger::Operation;
 use raftbank_client::{ApiError, RelayClient, request};
-use raftbank_frontend::members::{Member, UNREACHABLE};
+use raftbank_frontend::members::Member;
 use raftbank_frontend::supervisor;
 use raftbank_os::time::now_ms;
 use serde::Deserialize;
@@ -23,8 +23,7 @@ use super::topology::pairs;
 use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Role;
-use crate::ui::shared::error_page::ErrorPage;
-use crate::ui::shared::layout::guard;
+use crate::ui::shared::layout::{guard, hidden};
 use crate::ui::shared::session::{Submitted, Visitor};
 
 /// The most nodes whose links are shown.
@@ -63,7 +62,7 @@ async fn change(
     State(app): State<Arc<App>>,
     Extension(poller): Extension<Arc<StatusPoller>>,
     Submitted(visitor, change): Submitted<FaultForm>,
-) -> Result<Redirect, ErrorPage> {
+) -> Result<Redirect, Problem> {
     visitor.caller.need(Role::Operate)?;
     let disabled = |why: &str| Err(Problem::new(StatusCode::FORBIDDEN, "no_switchboard", why).into());
     if !app.config.page.switchboard {
@@ -71,15 +70,18 @@ async fn change(
     }
     let FaultForm { what, one, other } = change;
     tracing::warn!(token = %visitor.caller.token.name, "fault injection from the web UI: {what:?} {one:?} {other:?}");
-    match what.as_str() {
+    let snapshot = poller.latest(&app).await;
+    let done = match what.as_str() {
         "kill" | "start" if !has_supervisor(&app) => return disabled("only `bankctl dev up` can kill and start nodes"),
-        "kill" | "start" => supervise(&app, &*poller.latest(&app).await, &what, &one).await?,
+        "kill" | "start" => supervise(&app, &snapshot, &what, &one).await,
         "write" => {
             visitor.caller.see_all()?;
-            isolate_and_write(&app, &visitor, &*poller.latest(&app).await, &one, &other).await?;
+            isolate_and_write(&app, &visitor, &snapshot, &one, &other).await
         }
-        _ => inject(&app, &what, &one, &other).await?,
-    }
+        _ => inject(&app, &what, &one, &other).await,
+    };
+    poller.refresh(&app).await;
+    done?;
     Ok(Redirect::to("/"))
 }
 
@@ -97,6 +99,10 @@ async fn supervise(app: &App, snapshot: &Snapshot, action: &str, node: &str) -> 
     let members = snapshot.members.iter().map(|member| member.id.as_str());
     if !members.chain(local_names(app)).any(|name| name == node) {
         return Err(bad_form("this is not a node of the cluster"));
+    }
+    // A second click has nothing left to do.
+    if snapshot.stopped.iter().any(|name| name == node) == (action == "kill") {
+        return Ok(());
     }
     let request = format!("{action} {node}");
     match timeout(SUPERVISOR_TIMEOUT, supervisor::send(&app.config.page.dev_socket, &request)).await {
@@ -143,17 +149,20 @@ async fn inject(app: &App, what: &str, one: &str, other: &str) -> Result<(), Api
 /// Applies a change at one relay. `other` can be a comma-separated list of nodes.
 async fn apply(relay: &RelayClient, what: &str, one: &str, other: &str) -> Result<(), ApiError> {
     match what {
-        "cut" => {
-            for b in other.split(',').take(NODES_MAX) {
-                let a = one.to_owned();
-                let b = b.to_owned();
-                relay.link(LinkCommand::Cut { a, b, one_way: false, for_ms: None }).await?;
-            }
-        }
+        "cut" => cut(relay, one, other.split(',').take(NODES_MAX).collect()).await?,
         "restore" => {
+            // A partition can only be healed as a whole, so cuts take its place.
+            let groups = relay.partition(PartitionCommand::Show).await?.groups;
+            let group_of = |node: &str| groups.iter().position(|group| group.iter().any(|name| name == node));
+            if group_of(one) != group_of(other) {
+                for (first, second) in pairs(groups.len()) {
+                    for node in &groups[first] {
+                        cut(relay, node, groups[second].iter().map(String::as_str).collect()).await?;
+                    }
+                }
+                relay.partition(PartitionCommand::Heal).await?;
+            }
             relay.link(LinkCommand::Restore { a: one.to_owned(), b: other.to_owned() }).await?;
-            // A `bankctl partition` could also be separating them.
-            relay.partition(PartitionCommand::Heal).await?;
         }
         "heal" => {
             relay.partition(PartitionCommand::Heal).await?;
@@ -164,14 +173,19 @@ async fn apply(relay: &RelayClient, what: &str, one: &str, other: &str) -> Resul
     Ok(())
 }
 
+async fn cut(relay: &RelayClient, node: &str, others: Vec<&str>) -> Result<(), ApiError> {
+    for other in others {
+        relay.link(LinkCommand::Cut { a: node.to_owned(), b: other.to_owned(), one_way: false, for_ms: None }).await?;
+    }
+    Ok(())
+}
+
 /// A button that sends one change.
 fn button(visitor: &Visitor, id: &str, [what, one, other]: [&str; 3], label: &Markup) -> Markup {
     html! {
         form method="post" action="/links" {
             (guard(visitor))
-            input type="hidden" name="what" value=(what);
-            input type="hidden" name="one" value=(one);
-            input type="hidden" name="other" value=(other);
+            (hidden(&[("what", what), ("one", one), ("other", other)]))
             button.small id=(id) { (label) }
         }
     }
@@ -184,11 +198,7 @@ pub fn node_buttons(app: &App, visitor: &Visitor, snapshot: &Snapshot, member: &
     let others = others.collect::<Vec<_>>().join(",");
     let can_write = member.is_leader() && member.via.is_none() && visitor.caller.token.rights.sees_all();
     html! {
-        @if has_supervisor(app) && member.role == UNREACHABLE {
-            (start_button(visitor, node))
-        } @else if has_supervisor(app) {
-            (button(visitor, &format!("kill-{node}"), ["kill", node, ""], &html! { "Kill" }))
-        }
+        @if has_supervisor(app) { (process_button(visitor, snapshot, node)) }
         @if !others.is_empty() {
             (button(visitor, &format!("apart-{node}"), ["cut", node, &others], &html! { "Isolate" }))
             @if can_write {
@@ -198,8 +208,10 @@ pub fn node_buttons(app: &App, visitor: &Visitor, snapshot: &Snapshot, member: &
     }
 }
 
-fn start_button(visitor: &Visitor, node: &str) -> Markup {
-    button(visitor, &format!("start-{node}"), ["start", node, ""], &html! { "Start" span { " " (node) } })
+fn process_button(visitor: &Visitor, snapshot: &Snapshot, node: &str) -> Markup {
+    let (what, label) =
+        if snapshot.stopped.iter().any(|name| name == node) { ("start", "Start") } else { ("kill", "Kill") };
+    button(visitor, &format!("{what}-{node}"), [what, node, ""], &html! { (label) span { " " (node) } })
 }
 
 /// The button that ends all network faults.
@@ -216,7 +228,7 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
             h2 { "Fault controls" }
             div.links {
                 @if members.is_empty() && has_supervisor(app) {
-                    @for node in local_names(app) { (start_button(visitor, node)) }
+                    @for node in local_names(app) { (process_button(visitor, snapshot, node)) }
                 }
                 @for (one, other) in pairs(members.len()) {
                     @let one = members[one].id.as_str();
@@ -230,8 +242,9 @@ pub fn panel(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
             p.faint {
                 "Click a link in the diagram, or its button, to cut it and watch the failover. "
                 @if visitor.caller.token.rights.sees_all() {
-                    "“Isolate and write” cuts off the leader and at once sends it a write that moves no money: its "
-                    "record stays uncommitted, and is replaced when you heal the links."
+                    "“Isolate and write” cuts off the leader and at once sends it a write that moves no money. "
+                    "When you heal the links, its record is replaced if the others have elected a leader, and may "
+                    "commit if they have not."
                 }
             }
         }

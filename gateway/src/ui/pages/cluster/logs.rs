@@ -37,8 +37,8 @@ pub fn table(snapshot: &Snapshot) -> Markup {
             }
             @if !missing.is_empty() {
                 p.faint {
-                    "Not shown: " (missing.join(", ")) ". This gateway reads a log only from a running node on its own "
-                    "machine, of version 0.7.0 or later."
+                    "Not shown: " (missing.join(", ")) ". This gateway reads a log only from a node on its own machine "
+                    "that responds."
                 }
             }
         }
@@ -93,7 +93,7 @@ pub fn elections(visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                     }
                 }
             } } }
-            p.faint { "Sampled once a second while this page is open." }
+            p.faint { "Sampled once a second until an hour after this page was last open." }
         }
     }
 }

@@ -21,7 +21,7 @@ use self::status_poller::{SAMPLES_MAX, Sample, Snapshot, StatusPoller};
 use super::chain::short_hash;
 use crate::app::App;
 use crate::ui::shared::layout::page;
-use crate::ui::shared::session::Visitor;
+use crate::ui::shared::session::{LoggedIn, Visitor};
 
 /// The most findings that are shown.
 const FINDINGS_MAX: usize = 3;
@@ -33,7 +33,7 @@ pub fn router() -> Router<Arc<App>> {
 async fn overview(
     State(app): State<Arc<App>>,
     Extension(poller): Extension<Arc<StatusPoller>>,
-    visitor: Visitor,
+    LoggedIn(visitor): LoggedIn,
 ) -> Markup {
     let now = draw(&app, &visitor, &*poller.latest(&app).await);
     page(
@@ -41,7 +41,8 @@ async fn overview(
         "/",
         "Cluster",
         &html! {
-            p #lost .says.bad hidden { "Lost the connection to the gateway. Reconnecting automatically." }
+            p #lost .says.bad hidden { "Lost the connection to the gateway, so this page is out of date. Reconnecting." }
+            p #failed .says.bad role="alert" hidden {}
             div #live { (now) }
         },
     )
@@ -51,7 +52,7 @@ async fn overview(
 async fn live(
     State(app): State<Arc<App>>,
     Extension(poller): Extension<Arc<StatusPoller>>,
-    visitor: Visitor,
+    LoggedIn(visitor): LoggedIn,
 ) -> Markup {
     draw(&app, &visitor, &*poller.latest(&app).await)
 }

@@ -1,4 +1,4 @@
-//! Polls the cluster's status once per second for all viewers of the overview page, and only while there are any.
+//! Polls the cluster's status once per second for all viewers of the Cluster page.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
@@ -24,8 +24,8 @@ use crate::app::App;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// A node or relay that takes longer is left out of the snapshot.
 const POLL_TIMEOUT: Duration = Duration::from_millis(900);
-/// Polling stops after this long without a viewer.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Polling stops after this long without a viewer. Whoever visits other pages meanwhile misses no election.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// Length of the charts' history.
 pub const SAMPLES_MAX: usize = 120;
 
@@ -34,6 +34,10 @@ pub const SAMPLES_MAX: usize = 120;
 pub struct Snapshot {
     /// Whether the cluster works.
     pub verdict: Verdict,
+    /// When the poll began.
+    began: Option<Instant>,
+    /// The nodes of this machine whose processes do not run. One that hangs is not among them.
+    pub stopped: Vec<String>,
     /// The members of the newest configuration.
     pub members: Vec<Member>,
     /// The nodes that have responded, each with its index in `app.nodes`.
@@ -95,6 +99,29 @@ impl StatusPoller {
         snapshot.ok().and_then(Result::ok).and_then(|snapshot| snapshot.clone()).unwrap_or_default()
     }
 
+    /// Polls now, so that the next page shows a change that has just been made.
+    pub async fn refresh(&self, app: &App) {
+        self.publish(poll(app).await, None);
+    }
+
+    /// Adds a poll to the history, unless a later one has overtaken it.
+    fn publish(&self, mut snapshot: Snapshot, sample: Option<Sample>) {
+        self.snapshots.send_modify(|latest| {
+            let earlier = latest.take().map(Arc::unwrap_or_clone).unwrap_or_default();
+            if earlier.began > snapshot.began {
+                snapshot = earlier;
+            } else {
+                (snapshot.history, snapshot.samples) = (earlier.history, earlier.samples);
+                snapshot.history.observe(snapshot.nodes.iter().map(|(_, node)| node), now_ms());
+            }
+            snapshot.samples.extend(sample);
+            if snapshot.samples.len() > SAMPLES_MAX {
+                snapshot.samples.pop_front();
+            }
+            *latest = Some(Arc::new(snapshot));
+        });
+    }
+
     fn is_wanted(&self) -> bool {
         let mut runner = self.runner.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = runner.as_ref().is_some_and(|(last_viewed, _)| last_viewed.elapsed() < IDLE_TIMEOUT);
@@ -108,21 +135,11 @@ impl StatusPoller {
 
     async fn run(self: Arc<Self>, app: Arc<App>) {
         let mut ticks = interval(INTERVAL);
-        let mut samples = VecDeque::new();
         let mut counter = RequestCounter::default();
-        let mut history = History::default();
         while self.is_wanted() {
-            let (mut snapshot, read_ms) =
-                counter.during(async { tokio::join!(poll(&app), read_latency_ms(&app)) }).await;
+            let (snapshot, read_ms) = counter.during(async { tokio::join!(poll(&app), read_latency_ms(&app)) }).await;
             let leader = snapshot.leader();
-            history.observe(snapshot.nodes.iter().map(|(_, node)| node), now_ms());
-            snapshot.history.clone_from(&history);
-            samples.push_back(Sample { requests: counter.rate(), read_ms });
-            if samples.len() > SAMPLES_MAX {
-                samples.pop_front();
-            }
-            snapshot.samples.clone_from(&samples);
-            self.snapshots.send_replace(Some(Arc::new(snapshot)));
+            self.publish(snapshot, Some(Sample { requests: counter.rate(), read_ms }));
             counter.follow(&app, leader).await;
             counter.during(ticks.tick()).await;
         }
@@ -131,12 +148,13 @@ impl StatusPoller {
 
 /// Queries all nodes and a relay concurrently, and merges their views into one.
 async fn poll(app: &App) -> Snapshot {
+    let began = Some(Instant::now());
     let is_ours = |node: &NodeView| app.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id);
     let read = app.nodes.iter().map(|(_, node)| timeout(POLL_TIMEOUT, NodeView::read(node, true)));
     let (responses, faults) = tokio::join!(join_all(read), Faults::read(&app.relays, POLL_TIMEOUT));
     let responses = responses.into_iter().enumerate().filter_map(|(at, node)| Some((at, node.ok()?.ok()?)));
     let responses: Vec<_> = responses.filter(|(_, node)| is_ours(node)).collect();
-    let verdict = app.verdict(&responses).await;
+    let (verdict, stopped) = app.verdict(&responses).await;
     let mut nodes: Vec<_> = responses.iter().map(|(_, node)| node.clone()).collect();
     let mut relays = BTreeMap::<String, Vec<String>>::new();
     for NodeView { status, .. } in &mut nodes {
@@ -153,6 +171,8 @@ async fn poll(app: &App) -> Snapshot {
         findings: members::newest(&nodes).map(|node| node.status.findings.clone()).unwrap_or_default(),
         nodes: responses,
         verdict,
+        began,
+        stopped,
         relays,
         faults,
         ..Snapshot::default()

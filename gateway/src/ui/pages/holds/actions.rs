@@ -1,68 +1,23 @@
-//! Capturing and voiding a hold. A capture or an approval is reviewed first, and moves exactly the amount that the
-//! review showed.
+//! The forms that capture, approve and void a hold.
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::Query;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
 use maud::{Markup, html};
 use raftbank_client::bodies::{Amount, NewStep};
-use raftbank_client::ledger::{Balance, Money, Pending, RelatedHold, RequestId};
+use raftbank_client::ledger::{Balance, Money, PendingStatus, RelatedHold, RequestId};
 use raftbank_client::money::read;
-use raftbank_client::{Form, request_id};
-use serde::Deserialize;
+use raftbank_client::{Form, Found, request_id};
 
 use crate::api::lookup;
 use crate::api::write::Write;
-use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::{Denied, Hold};
 use crate::tokens::Token;
 use crate::ui::shared::activity::parties;
-use crate::ui::shared::amounts::{balance, money, ungrouped};
-use crate::ui::shared::error_page::{ErrorPage, problem_alert};
-use crate::ui::shared::form_id::{FormId, fresh_id};
-use crate::ui::shared::layout::{guard, hidden, metadata, page, request, time, url};
-use crate::ui::shared::review::{Confirmation, Review};
-use crate::ui::shared::session::{Submitted, Visitor};
-
-#[derive(Deserialize)]
-struct ReviewParams {
-    hold: String,
-    /// The amount that was held when the visitor last saw the hold.
-    seen: Option<String>,
-    /// The amount to capture, as it was typed. By default, all that is held.
-    amount: Option<String>,
-    /// Keep the rest on hold, instead of releasing it.
-    #[serde(default)]
-    keep: bool,
-}
-
-#[derive(Deserialize)]
-struct CancelParams {
-    hold: String,
-}
-
-#[derive(Deserialize)]
-struct EndForm {
-    id: String,
-    hold: String,
-    /// `post` or `void`.
-    how: String,
-    /// The reviewed amount of a post. Forms of earlier releases have none.
-    amount: Option<String>,
-    /// The amount that was on hold at the review, if only a part of it is captured.
-    held: Option<String>,
-    #[serde(default)]
-    keep: bool,
-}
-
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/holds/review", get(review)).route("/holds/cancel", get(cancel)).route("/end", post(end))
-}
+use crate::ui::shared::amounts::{balance, money};
+use crate::ui::shared::field::{InField, Kind, Mistake};
+use crate::ui::shared::form::{self, Action, Input, Review, SEEN};
+use crate::ui::shared::layout::{hidden, metadata, request, time, url};
+use crate::ui::shared::session::Visitor;
 
 /// The buttons that end a hold, if it is open and the visitor may. In a list, their names include its id.
 pub fn buttons(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) -> Markup {
@@ -76,19 +31,16 @@ pub fn buttons(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) 
         Some(_) => ("Approve", if is_own { "Cancel request" } else { "Reject" }),
     };
     let named = |label: &str| is_listed.then(|| format!("{label} {id}"));
+    let fields = [("hold", id.as_str())];
+    let void = html! { button aria-label=[named(refuse)] { (refuse) } };
     html! { @if hold.pending.is_open() { div.row {
-        @if post.is_ok() && !is_own { form action="/holds/review" {
-            (hidden(&[("hold", id.as_str()), ("seen", &plain(hold.pending.amount))]))
+        @if post.is_ok() && !is_own { form action=(Capture::PATH) {
+            (hidden(&fields)) (hidden(&[(SEEN, &plain(hold.pending.amount))]))
             button.main aria-label=[named(accept)] { (accept) }
         } }
-        @if may_void && is_own { form action="/holds/cancel" {
-            (hidden(&[("hold", id.as_str())]))
-            button aria-label=[named(refuse)] { (refuse) }
-        } } @else if may_void { form method="post" action="/end" {
-            (guard(visitor))
-            (hidden(&[("id", &fresh_id(visitor)), ("hold", id.as_str()), ("how", "void")]))
-            button aria-label=[named(refuse)] { (refuse) }
-        } }
+        // Only whoever has asked for an approval is asked again, because the button stands where Approve would.
+        @if may_void && is_own { form action=(Void::PATH) { (hidden(&fields)) (void) } }
+        @else if may_void { (form::button::<Void>(visitor, &fields, &void)) }
         @if is_own {
             p.faint { "You requested this, so someone else must approve it." }
         } @else if let Err(denied) = &post && may_void {
@@ -97,150 +49,194 @@ pub fn buttons(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) 
     } } }
 }
 
-/// Asks whoever has requested an approval whether to take it back.
-async fn cancel(visitor: Visitor, Query(params): Query<CancelParams>) -> Result<Response, ErrorPage> {
-    let id = request_id(&params.hold)?;
-    let hold = visitor.caller.hold(&id).await?;
-    let own_page = url("/request", &[("id", id.as_str())]);
-    if !hold.pending.is_open() || hold.pending.not_by.is_none() {
-        return Ok(Redirect::to(&own_page).into_response());
+/// The hold that a form is about.
+struct Subject {
+    id: RequestId,
+    hold: Hold,
+    placing: Found,
+}
+
+impl Subject {
+    async fn load(visitor: &Visitor, input: &Input) -> Result<Self, Problem> {
+        let id = request_id(input.get("hold"))?;
+        let hold = visitor.caller.hold(&id).await?;
+        Ok(Self { placing: lookup::found(&visitor.caller, &id).await?, id, hold })
     }
-    visitor.caller.token.rights.check_void(&hold).map_err(|denied| visitor.caller.deny(denied))?;
-    let body = html! { section.card.narrow {
-        div { p.big { (money(hold.pending.amount)) } p { (parties(&visitor, &hold.pending.from, &hold.pending.to)) } }
-        p { "This payment will not be made, and its funds are released. To pay later, you need a new request." }
-        form.row method="post" action="/end" {
-            (guard(&visitor))
-            (hidden(&[("id", &fresh_id(&visitor)), ("hold", id.as_str()), ("how", "void")]))
-            button.main { "Cancel request" }
-            a href=(own_page) { "Keep it" }
+
+    fn origin(input: &Input) -> (&'static str, String) {
+        ("Open the hold", url("/request", &[("id", input.get("hold"))]))
+    }
+
+    fn check_open(&self) -> Result<(), Problem> {
+        let fate = match self.hold.pending.status {
+            PendingStatus::Pending => return Ok(()),
+            PendingStatus::Posted if self.hold.pending.not_by.is_some() => "already been approved",
+            PendingStatus::Posted => "already been captured",
+            PendingStatus::Voided => "already been voided",
+            PendingStatus::Expired => "expired",
+        };
+        let why = format!("hold {} has {fate}, so this form cannot be executed", self.id);
+        Err(Problem::new(StatusCode::CONFLICT, "hold_ended", why))
+    }
+
+    fn describe(&self, visitor: &Visitor, review: &mut Review, rest: &Markup) {
+        let Self { id, hold: Hold { pending, .. }, placing } = self;
+        let asked = &placing.entry.request;
+        let asked_ms = placing.block.header.time_ms;
+        review.holds.extend(RelatedHold::placed_by(&placing.entry, id, asked_ms));
+        for related in &mut review.holds {
+            related.pending.amount = pending.amount;
         }
-    } };
-    Ok(page(&visitor, "/approvals", "Cancel this request?", &body).into_response())
+        review.details = html! {
+            dt { "Hold" } dd { (request(id.as_str())) }
+            @if let Some(by) = &asked.by { dt { "Requested by" } dd { (by) } }
+            dt { "Requested" } dd { (time(visitor, asked_ms)) }
+            dt { "Expires" } dd { (time(visitor, pending.expires_ms)) }
+            @if pending.posted > 0 { dt { "Captured before" } dd { (balance(pending.amount.asset, pending.posted.into())) } }
+            (rest)
+            (metadata(&asked.metadata))
+        };
+    }
 }
 
-/// Every capture changes what is held, which its confirmation checks. So unlike a payment's form, this one needs no key
-/// in its URL.
-async fn review(visitor: Visitor, Query(params): Query<ReviewParams>) -> Result<Response, ErrorPage> {
-    let caller = &visitor.caller;
-    let id = request_id(&params.hold)?;
-    let hold = caller.hold(&id).await?;
-    let own_page = url("/request", &[("id", id.as_str())]);
-    let pending = &hold.pending;
-    if !pending.is_open() {
-        return Ok(Redirect::to(&own_page).into_response());
-    }
-    let (title, label, section, back) = match pending.not_by {
-        Some(_) => ("Review approval", "Confirm approval", "/approvals", "/approvals"),
-        None => ("Review capture", "Confirm capture", "/holds", own_page.as_str()),
-    };
-    let key = fresh_id(&visitor);
-    let typed = params.amount.as_deref().map(ungrouped).filter(|typed| !typed.is_empty());
-    // An approver says yes or no to what was requested.
-    let choice = html! { @if pending.not_by.is_none() { (part_form(&id, pending, typed.as_deref(), params.keep)) } };
-    let reviewed = async {
-        let amount = typed.as_deref().map_or(Ok(pending.amount), |typed| typed_amount(typed, pending))?;
-        let keep = params.keep && amount != pending.amount;
-        let write =
-            Write::of(caller, request_id(&key)?, None, &[capture(&id, Some(amount), keep)], Form::Single).await?;
-        Ok::<_, Problem>((Review::of(&visitor, &write).await?, amount, keep))
-    };
-    let (mut review, amount, keep) = match reviewed.await {
-        Ok(reviewed) => reviewed,
-        Err(problem) => {
-            let body = html! {
-                (problem_alert(&problem))
-                p { "Hold " (request(id.as_str())) " was not captured." }
-                @if typed.is_some() || problem.code() != StatusCode::FORBIDDEN { (choice) }
-            };
-            return Ok((problem.code(), page(&visitor, section, title, &body)).into_response());
-        }
-    };
-    let rest = Balance::from(pending.amount) - Balance::from(amount);
-    if let Some(seen) = params.seen.and_then(|seen| read(&seen, pending.amount.asset).ok())
-        && seen != pending.amount
-    {
-        let seen = money(seen);
-        let now = money(pending.amount);
-        review.warnings.insert(0, format!("the amount on hold has changed from {seen} to {now} since you saw it"));
-    }
-    let placing = lookup::found(caller, &id).await?;
-    let asked = &placing.entry.request;
-    let asked_ms = placing.block.header.time_ms;
-    review.holds.extend(RelatedHold::placed_by(&placing.entry, &id, asked_ms));
-    let details = html! {
-        dt { "Hold" } dd { (request(id.as_str())) }
-        @if let Some(by) = &asked.by { dt { "Requested by" } dd { (by) } }
-        dt { "Requested" } dd { (time(&visitor, asked_ms)) }
-        dt { "Expires" } dd { (time(&visitor, pending.expires_ms)) }
-        @if pending.posted > 0 { dt { "Captured before" } dd { (balance(pending.amount.asset, pending.posted.into())) } }
-        @if rest > 0 { dt { @if keep { "Stays on hold" } @else { "Released" } } dd { (balance(amount.asset, rest)) } }
-        (metadata(&asked.metadata))
-    };
-    let [amount, held] = [amount, pending.amount].map(plain);
-    let mut fields = vec![("id", key.as_str()), ("hold", id.as_str()), ("how", "post"), ("amount", amount.as_str())];
-    if rest > 0 {
-        fields.push(("held", held.as_str()));
-    }
-    if keep {
-        fields.push(("keep", "true"));
-    }
-    let confirmation = Confirmation { action: "/end", fields: &fields, label, back: ("Cancel", back) };
-    let body = html! { (review.draw(&visitor, &details, &confirmation)) (choice) };
-    Ok(page(&visitor, section, title, &body).into_response())
-}
+/// Captures some or all of a hold, or approves all of a four-eyes hold.
+pub struct Capture(Subject);
 
-fn typed_amount(typed: &str, hold: &Pending) -> Result<Money, Problem> {
-    if let Some(doubt) = Amount::Typed(typed.to_owned()).doubt(hold.amount.asset) {
-        return Err(doubt.into());
+impl Capture {
+    fn is_approval(&self) -> bool {
+        self.0.hold.pending.not_by.is_some()
     }
-    Ok(read(typed, hold.amount.asset)?)
-}
 
-/// The form that leads to the review of another amount.
-fn part_form(id: &RequestId, hold: &Pending, typed: Option<&str>, keep: bool) -> Markup {
-    html! { form.card.narrow action="/holds/review" { div.fields {
-        h2 { "Capture a part" }
-        (hidden(&[("hold", id.as_str()), ("seen", &plain(hold.amount))]))
-        label {
-            span { "Amount " span.faint { "(up to " (money(hold.amount)) ")" } }
-            input name="amount" value=[typed] required inputmode="decimal" autocomplete="off";
-        }
-        label.tick { input type="checkbox" name="keep" value="true" checked[keep]; "Keep the rest on hold" }
-        button { "Review" }
-    } } }
-}
-
-async fn end(Submitted(visitor, form): Submitted<EndForm>) -> Result<Redirect, ErrorPage> {
-    let key = request_id(&form.id)?;
-    let id = request_id(&form.hold)?;
-    let own_page = Redirect::to(&url("/request", &[("id", id.as_str())]));
-    let hold = visitor.caller.hold(&id).await?;
-    let held = hold.pending.amount;
-    let amount = form.amount.as_deref().map(|amount| read(amount, held.asset)).transpose()?;
-    let seen = form.held.map(|seen| read(&seen, held.asset)).transpose()?.or(amount);
-    let step = match (form.how.as_str(), seen) {
-        ("post", Some(seen)) if hold.pending.is_open() && seen != held => {
-            // This very form has changed it, if it is sent twice.
-            if FormId::resolve(&visitor, key.as_str()).await.is_done {
-                return Ok(own_page);
+    /// The amount, and whether the rest stays on hold.
+    fn choice(&self, input: &Input) -> Result<(Money, bool), Mistake> {
+        let held = self.0.hold.pending.amount;
+        let stated = Some(input.get(form::REVIEWED)).filter(|text| !text.is_empty());
+        let amount = match stated.map(|text| Amount::Text(text.to_owned())).or_else(|| input.amount("amount")) {
+            Some(typed) => {
+                typed.doubt(held.asset).map_or_else(|| read(typed.text(), held.asset), Err).in_field("amount")?
             }
-            let part = if amount == Some(seen) { String::new() } else { form.amount.unwrap_or_default() };
-            let keep = if form.keep { "true" } else { "" };
-            let query = [("hold", id.as_str()), ("seen", &plain(seen)), ("amount", &part), ("keep", keep)];
-            return Ok(Redirect::to(&url("/holds/review", &query)));
+            None => held,
+        };
+        if self.is_approval() && amount != held {
+            return Err(Mistake::new("amount", format!("an approval covers the whole amount of {}", money(held))));
         }
-        // The amount is stated, so a change after the check above cannot alter what moves.
-        ("post", _) => capture(&id, amount, form.keep),
-        _ => NewStep::Void { hold: id.to_string() },
-    };
-    Write::of(&visitor.caller, key, None, &[step], Form::Single).await?.send().await?;
-    Ok(own_page)
+        // A capture that has been executed has changed what is held, and must still be the same request.
+        let seen = read(input.get(SEEN), held.asset).ok().filter(|_| stated.is_some()).unwrap_or(held);
+        Ok((amount, input.get("keep") == "true" && amount != seen))
+    }
 }
 
-fn capture(hold: &RequestId, amount: Option<Money>, keep: bool) -> NewStep {
-    let amount = amount.map(|amount| Amount::Text(plain(amount)));
-    NewStep::Post { hold: hold.to_string(), amount, asset: None, memo: String::new(), is_final: keep.then_some(false) }
+impl Action for Capture {
+    const PATH: &'static str = "/capture";
+    const SECTION: &'static str = "/holds";
+    const TITLE: &'static str = "Capture";
+
+    fn origin(input: &Input) -> (&'static str, String) {
+        Subject::origin(input)
+    }
+
+    fn summary(input: &Input) -> String {
+        format!("Capture of {} from hold {}", input.get(form::REVIEWED), input.get("hold"))
+    }
+
+    fn result(input: &Input) -> String {
+        Subject::origin(input).1
+    }
+
+    async fn load(visitor: &Visitor, input: &mut Input) -> Result<Self, Problem> {
+        let subject = Subject::load(visitor, input).await?;
+        visitor.caller.token.rights.check_post(&subject.hold).map_err(|denied| visitor.caller.deny(denied))?;
+        Ok(Self(subject))
+    }
+
+    fn check(&self) -> Result<(), Problem> {
+        self.0.check_open()
+    }
+
+    fn fingerprint(&self) -> String {
+        plain(self.0.hold.pending.amount)
+    }
+
+    fn edit(&self, visitor: &Visitor, input: &Input) -> Option<Markup> {
+        let held = &self.0.hold.pending;
+        let hint = format!("up to {}", money(held.amount));
+        let fields = html! {
+            p { "Hold " (request(self.0.id.as_str())) ": " (parties(visitor, &held.from, &held.to)) }
+            @if held.posted > 0 { p { (balance(held.amount.asset, held.posted.into())) " has already been captured." } }
+            (input.field("amount", "Amount", Kind::Number).hint(&hint).or(&plain(held.amount)).required())
+            label.tick {
+                input type="checkbox" name="keep" value="true" checked[input.get("keep") == "true"];
+                "Keep the rest on hold"
+            }
+            button.main { "Review" }
+        };
+        (!self.is_approval()).then(|| input.form(&["hold"], &fields))
+    }
+
+    async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, input: &Input) -> Result<Write<'a>, Mistake> {
+        let (amount, keep) = self.choice(input)?;
+        // The amount is stated, so a change after the review's check cannot alter what moves.
+        let amount = Some(Amount::Text(plain(amount)));
+        let hold = self.0.id.to_string();
+        let step = NewStep::Post { hold, amount, asset: None, memo: String::new(), is_final: keep.then_some(false) };
+        Ok(Write::of(&visitor.caller, id, None, &[step], Form::Single).await?)
+    }
+
+    fn describe(&self, visitor: &Visitor, input: &Input, review: &mut Review) {
+        (review.title, review.label) = match self.is_approval() {
+            true => ("Review approval", "Confirm approval"),
+            false => ("Review capture", "Confirm capture"),
+        };
+        let held = self.0.hold.pending.amount;
+        if let Some(seen) = read(input.get(SEEN), held.asset).ok().filter(|seen| *seen != held) {
+            let [seen, held] = [seen, held].map(money);
+            review.warnings.insert(0, format!("the amount on hold has changed from {seen} to {held} since you saw it"));
+        }
+        let (amount, keep) = self.choice(input).unwrap_or((held, false));
+        review.reviewed = plain(amount);
+        let rest = Balance::from(held) - Balance::from(amount);
+        let label = if keep { "Stays on hold" } else { "Released" };
+        self.0.describe(visitor, review, &html! { @if rest > 0 { dt { (label) } dd { (balance(held.asset, rest)) } } });
+    }
+}
+
+/// Releases what is left of a hold.
+pub struct Void(Subject);
+
+impl Action for Void {
+    const PATH: &'static str = "/void";
+    const SECTION: &'static str = "/holds";
+    const TITLE: &'static str = "Void";
+
+    fn origin(input: &Input) -> (&'static str, String) {
+        Subject::origin(input)
+    }
+
+    fn summary(input: &Input) -> String {
+        format!("Void of hold {}", input.get("hold"))
+    }
+
+    fn result(input: &Input) -> String {
+        Subject::origin(input).1
+    }
+
+    async fn load(visitor: &Visitor, input: &mut Input) -> Result<Self, Problem> {
+        Ok(Self(Subject::load(visitor, input).await?))
+    }
+
+    fn check(&self) -> Result<(), Problem> {
+        self.0.check_open()
+    }
+
+    async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, _: &Input) -> Result<Write<'a>, Mistake> {
+        Ok(Write::of(&visitor.caller, id, None, &[NewStep::Void { hold: self.0.id.to_string() }], Form::Single).await?)
+    }
+
+    fn describe(&self, visitor: &Visitor, _: &Input, review: &mut Review) {
+        (review.title, review.label) = ("Release this hold?", "Release the funds");
+        review.effect = html! { p { "This payment will not be made. To pay later, you need a new request." } };
+        self.0.describe(visitor, review, &html! {});
+    }
 }
 
 /// An amount as a form carries it.

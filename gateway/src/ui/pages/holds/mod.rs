@@ -5,21 +5,21 @@ pub mod actions;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::account as name;
 use raftbank_client::ledger::{Account, Pending, RequestId};
 use serde::Deserialize;
 
-use self::actions::buttons;
+use self::actions::{Capture, Void, buttons};
 use crate::api::holds::open_holds;
 use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Hold;
 use crate::ui::shared::activity::parties;
 use crate::ui::shared::amounts::{balance, money};
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::form;
 use crate::ui::shared::layout::{account, badge, note, page, time, url};
 use crate::ui::shared::session::Visitor;
 
@@ -46,13 +46,17 @@ struct Listing {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/holds", get(list)).route("/approvals", get(approvals)).merge(actions::router())
+    Router::new()
+        .route("/holds", get(list))
+        .route("/approvals", get(approvals))
+        .merge(form::routes::<Capture>())
+        .merge(form::routes::<Void>())
 }
 
 async fn list(
     visitor: Visitor,
-    Query(HoldsParams { account: of, ms, id }): Query<HoldsParams>,
-) -> Result<Markup, ErrorPage> {
+    Params(HoldsParams { account: of, ms, id }): Params<HoldsParams>,
+) -> Result<Markup, Problem> {
     let of = if of.is_empty() { None } else { Some(name(&of)?) };
     if let Some(of) = &of {
         visitor.caller.see(of)?;
@@ -85,8 +89,8 @@ async fn list(
 
 async fn approvals(
     visitor: Visitor,
-    Query(HoldsParams { ms, id, .. }): Query<HoldsParams>,
-) -> Result<Markup, ErrorPage> {
+    Params(HoldsParams { ms, id, .. }): Params<HoldsParams>,
+) -> Result<Markup, Problem> {
     let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
     let mut actions = Vec::new();
     for (id, hold, _) in &rows {

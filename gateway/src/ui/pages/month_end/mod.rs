@@ -1,5 +1,6 @@
-//! The month-end page, and its exports for accounting programs.
+//! The month-end page. A mistake in one section's form leaves the other sections as they are.
 
+mod export;
 mod period;
 pub mod totals;
 mod trial_balance;
@@ -8,96 +9,86 @@ mod turnover;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
-use axum::response::Response;
+use axum::http::StatusCode;
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::Span;
-use raftbank_client::api::When;
-use raftbank_client::journal::{AccountTypes, Audience};
+use raftbank_client::ledger::Day;
 use serde::Deserialize;
 
-use self::trial_balance::TrialBalanceParams;
-use self::turnover::TurnoverParams;
-use crate::api::export::{Format, export_body};
 use crate::app::App;
-use crate::ui::shared::document::download;
-use crate::ui::shared::error_page::ErrorPage;
+use crate::problem::Problem;
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::field::{InField, Mistake, or_form};
+use crate::ui::shared::form;
 use crate::ui::shared::layout::page;
-use crate::ui::shared::month::date_field;
+use crate::ui::shared::month::{Month, date_field, date_range};
 use crate::ui::shared::session::Visitor;
 
-#[derive(Deserialize)]
-struct Export {
-    format: Format,
-    #[serde(default)]
+/// Selects the reports of the page, and a page of each.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ReportParams {
+    /// The first day of the turnover. By default, the start of the last day's month.
     from: String,
-    #[serde(default)]
-    to: String,
-    /// Rules, separated by spaces or commas.
-    #[serde(default)]
-    account_type: String,
+    /// The last day. By default, the end of last month.
+    at: String,
+    /// Only the accounts whose names start with this.
+    under: String,
+    /// The trial balance has only the accounts of the asset with this code.
+    asset: String,
+    /// The trial balance starts after this account.
+    after: String,
+    /// The turnover is of exactly this account, in place of `under`.
+    account: String,
+    /// How the turnover's rows are grouped.
+    group: String,
+    /// The turnover's cursor.
+    page: String,
+}
+
+impl ReportParams {
+    fn last_day(&self, today: Day) -> Result<Day, Mistake> {
+        let this_month = Month::of(today);
+        Ok(date_field(&self.at).in_field("at")?.unwrap_or(this_month.before().unwrap_or(this_month).days().1))
+    }
+
+    fn first_day(&self, last: Day) -> Result<Day, Mistake> {
+        Ok(date_range(&self.from, &last.to_string())?.0.unwrap_or(Month::of(last).days().0))
+    }
 }
 
 pub fn router() -> Router<Arc<App>> {
     Router::new()
         .route("/month-end", get(show))
-        .route("/export", get(export))
-        .merge(trial_balance::router())
-        .merge(turnover::router())
-        .merge(period::router())
-        .merge(totals::router())
+        .route("/export", get(export::download))
+        .route("/trial-balance.csv", get(trial_balance::csv))
+        .route("/turnover.csv", get(turnover::csv))
+        .route("/totals", get(totals::show))
+        .merge(form::routes::<period::Period>())
+        .merge(form::routes::<totals::Attest>())
 }
 
-async fn show(
-    visitor: Visitor,
-    Query(params): Query<TrialBalanceParams>,
-    Query(turnover): Query<TurnoverParams>,
-) -> Result<Markup, ErrorPage> {
-    let (day, trial_balance) = trial_balance::section(&visitor, &params).await?;
-    let turnover = turnover::section(&visitor, &turnover, day).await?;
-    let period = period::section(&visitor, &params.from, day).await?;
+async fn show(visitor: Visitor, Params(params): Params<ReportParams>) -> Result<(StatusCode, Markup), Problem> {
+    visitor.caller.see_all()?;
+    let today = visitor.calendar.today();
+    let last = params.last_day(today).unwrap_or(today);
+    let mut status = StatusCode::OK;
+    let section = trial_balance::section(&visitor, &params).await;
+    let form = |mistake: &Mistake| trial_balance::form(&params, last, Some(mistake));
+    let mut reports = or_form(section, &mut status, "Trial balance", form)?;
+    // Otherwise the turnover would repeat the mistake.
+    if status.is_success() {
+        let section = turnover::section(&visitor, &params, last).await;
+        let form = |mistake: &Mistake| turnover::form(&params, last, Some(mistake));
+        reports = html! { (reports) (or_form(section, &mut status, "Turnover", form)?) };
+    }
     let body = html! {
-        (trial_balance)
-        (turnover)
+        (reports)
         div.two {
-            (period)
-            section.card {
-                h2 { "Export the journal" }
-                form.inline action="/export" {
-                    label { "From" input type="date" name="from" value=(params.first_day(day)?); }
-                    label { "To" input type="date" name="to" value=(day); }
-                    label { "Format" select name="format" {
-                        option value="csv" { "CSV" }
-                        option value="hledger" { "hledger" }
-                        option value="beancount" { "Beancount" }
-                    } }
-                    label {
-                        "Account types" input name="account_type" placeholder="sales=income" autocapitalize="off" spellcheck="false";
-                    }
-                    button { "Download" }
-                }
-                p.faint {
-                    "For a balance sheet and an income statement in hledger or Beancount, list prefixes with their types: "
-                    "asset, liability, equity, income or expense. Other accounts become liabilities. "
-                    "A journal starts with opening balances, so limit an income statement to the same dates."
-                }
-            }
+            (period::section(&visitor, &params.from, last).await?)
+            (export::section(params.first_day(last).ok(), last))
         }
-        (self::totals::section(&visitor, day))
+        (totals::section(&visitor, last.min(today)))
     };
-    Ok(page(&visitor, "/month-end", "Month-end", &body))
-}
-
-async fn export(
-    visitor: Visitor,
-    Query(Export { format, from, to, account_type }): Query<Export>,
-) -> Result<Response, ErrorPage> {
-    let types = AccountTypes::parse(account_type.split([' ', ',']).filter(|rule| !rule.is_empty()))?;
-    let from = date_field(&from)?;
-    let to = date_field(&to)?;
-    let first = from.map(|from| format!("{from}-")).unwrap_or_default();
-    let name = format!("journal-{first}to-{}.{}", to.unwrap_or(visitor.calendar.today()), format.extension());
-    let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));
-    Ok(download(&name, export_body(visitor.caller, format, Span { from, to }, types, Audience::Spreadsheet).await?))
+    Ok((status, page(&visitor, "/month-end", "Month-end", &body)))
 }

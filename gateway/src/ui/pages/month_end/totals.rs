@@ -1,53 +1,49 @@
 //! The sums of the balances under a prefix, and the form that attests them.
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::Query;
-use axum::response::Redirect;
-use axum::routing::{get, post};
+use axum::http::StatusCode;
 use maud::{Markup, html};
 use raftbank_client::api::When;
-use raftbank_client::ledger::{Attestation, Day, Totals};
-use raftbank_client::{prefix, request_id};
+use raftbank_client::ledger::{Attestation, Day, RequestId, Totals};
+use raftbank_client::prefix;
 use serde::Deserialize;
 
 use crate::api::totals::{attestation, read};
-use crate::app::App;
+use crate::api::write::Write;
+use crate::problem::Problem;
 use crate::rights::Role;
 use crate::ui::pages::proofs::buttons;
 use crate::ui::shared::amounts::{grouped, number};
-use crate::ui::shared::error_page::ErrorPage;
-use crate::ui::shared::form_id::fresh_id;
-use crate::ui::shared::layout::{accounts_under, guard, hidden, page, url};
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::field::{Field, InField, Kind, Mistake, or_form};
+use crate::ui::shared::form::{Action, Input, Review};
+use crate::ui::shared::layout::{accounts_under, hidden, page, url};
 use crate::ui::shared::month::date_field;
-use crate::ui::shared::session::{Submitted, Visitor};
+use crate::ui::shared::session::Visitor;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct TotalsForm {
-    id: String,
+pub struct TotalsParams {
     prefix: String,
     /// A value date; empty for now.
     at: String,
 }
 
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/totals", get(show)).route("/attest", post(attest))
-}
-
 /// The section of the month-end page. `day` is that of its trial balance.
 pub fn section(visitor: &Visitor, day: Day) -> Markup {
-    let rights = &visitor.caller.token.rights;
     html! { section.card #totals {
         h2 { "Totals and attestations" }
         p { "Sum a group of accounts, such as what customers are owed. An attestation records the current totals in "
             "the ledger, with a receipt for auditors." }
-        form.inline action="/totals" {
-            label { "Prefix" input name="prefix" placeholder="customer:" maxlength="65"; }
-            button name="at" value=(day) { "Totals on " (day) }
-            button { @if rights.has(Role::Operate) { "Attest…" } @else { "Totals now" } }
-        }
+        (form(visitor, &TotalsParams { prefix: String::new(), at: day.to_string() }, None))
+    } }
+}
+
+fn form(visitor: &Visitor, TotalsParams { prefix, at }: &TotalsParams, mistake: Option<&Mistake>) -> Markup {
+    html! { form.inline action="/totals" {
+        (Field::new("prefix", "Prefix", Kind::Name, prefix, mistake).placeholder("customer:"))
+        @if let Some(day) = Day::parse(at) { button name="at" value=(day) { "Totals on " (day) } }
+        button { "Totals now" }
+        @if visitor.caller.token.rights.has(Role::Operate) { button formaction="/attest/review" { "Attest…" } }
     } }
 }
 
@@ -76,34 +72,66 @@ fn table(totals: &Totals) -> Markup {
     } } } }
 }
 
-async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup, ErrorPage> {
-    // The heading shows what a blank field selects.
-    let prefix = prefix(if form.prefix.trim().is_empty() { "*" } else { form.prefix.trim() })?;
-    let day = date_field(&form.at)?;
-    let sums =
-        read(&visitor.caller, &prefix, day.map(|day| visitor.calendar.until_now(When::Day(day.number())))).await?;
-    let may_attest = visitor.caller.token.rights.check_attest(prefix.start()).is_ok();
-    let body = html! {
-        section.card {
+pub async fn show(visitor: Visitor, Params(params): Params<TotalsParams>) -> Result<(StatusCode, Markup), Problem> {
+    let section = async {
+        // The heading shows what a blank field selects.
+        let prefix =
+            prefix(if params.prefix.trim().is_empty() { "*" } else { params.prefix.trim() }).in_field("prefix")?;
+        let at = date_field(&params.at).in_field("at")?.map(|day| visitor.calendar.until_now(When::Day(day.number())));
+        let sums = read(&visitor.caller, &prefix, at).await.in_field("prefix")?;
+        Ok(html! { section.card {
             h2 {
                 "Totals of " @if prefix.is_whole_word() { span.name { (prefix) } " and " span.name { (prefix) ":*" } }
                 @else { (accounts_under(prefix.start())) }
                 @if let Some(day) = sums.date { " at the end of " time { (day) } } @else { " now" }
             }
             (table(&sums.totals))
-        }
-        @if may_attest && day.is_none() { form.card method="post" action="/attest" {
-            p { "When you attest, every node sums these accounts again. The result is recorded permanently under your "
-                "token's name. Its receipt shows these rows, so a row with few accounts discloses their balances." }
-            (guard(&visitor))
-            (hidden(&[("id", &fresh_id(&visitor)), ("prefix", &prefix.to_string())]))
-            div.row { button.main { "Attest" } a href="/month-end" { "Cancel" } }
-        } }
+            (form(&visitor, &params, None))
+        } })
     };
-    Ok(page(&visitor, "/month-end", "Totals", &body))
+    let mut status = StatusCode::OK;
+    let body = or_form(section.await, &mut status, "Totals", |mistake| form(&visitor, &params, Some(mistake)))?;
+    Ok((status, page(&visitor, "/month-end", "Totals", &body)))
 }
 
-async fn attest(Submitted(visitor, form): Submitted<TotalsForm>) -> Result<Redirect, ErrorPage> {
-    attestation(&visitor.caller, request_id(&form.id)?, &form.prefix).await?.send().await?;
-    Ok(Redirect::to(&url("/request", &[("id", &form.id)])))
+/// Records the current totals under a prefix.
+pub struct Attest;
+
+impl Action for Attest {
+    const PATH: &'static str = "/attest";
+    const SECTION: &'static str = "/month-end";
+    const TITLE: &'static str = "Attest totals";
+
+    fn origin(input: &Input) -> (&'static str, String) {
+        ("Show the totals", url("/totals", &[("prefix", input.get("prefix"))]))
+    }
+
+    fn summary(input: &Input) -> String {
+        format!("Attestation of {}", input.get("prefix"))
+    }
+
+    async fn load(_: &Visitor, _: &mut Input) -> Result<Self, Problem> {
+        Ok(Self)
+    }
+
+    fn edit(&self, _: &Visitor, input: &Input) -> Option<Markup> {
+        let field = input.field("prefix", "Prefix", Kind::Name).hint("* for all accounts").required();
+        Some(input.form(&[], &html! { (field) button.main { "Review" } }))
+    }
+
+    async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, input: &Input) -> Result<Write<'a>, Mistake> {
+        attestation(&visitor.caller, id, input.get("prefix")).await.in_field("prefix")
+    }
+
+    fn describe(&self, _: &Visitor, _: &Input, review: &mut Review) {
+        (review.title, review.label) = ("Review attestation", "Attest");
+        review.effect = html! {
+            @if let Some(Attestation { prefix, totals, .. }) = review.entry.request.attestation() {
+                h2 { "Totals of " (accounts_under(prefix)) " now" }
+                (table(totals))
+            }
+            p { "When you attest, every node sums these accounts again. The result is recorded permanently under your "
+                "token's name. Its receipt shows these rows, so a row with few accounts discloses their balances." }
+        };
+    }
 }

@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::PaymentDetails;
@@ -26,16 +25,16 @@ use super::refund;
 use crate::api::lookup;
 use crate::api::lookup::visible_lines;
 use crate::app::App;
+use crate::problem::Problem;
 use crate::rights::{Denied, Hold};
 use crate::ui::shared::activity;
 use crate::ui::shared::amounts::money;
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::error_page::Params;
 use crate::ui::shared::hold_history::HoldHistory;
-use crate::ui::shared::layout::{
-    forced, metadata, page_with_own_heading, pairs, request, stale_notice, text, time, url,
-};
+use crate::ui::shared::layout::{forced, metadata, page_with_own_heading, pairs, request, text, time};
 use crate::ui::shared::payment_summary::{detail, is_forced, listed, tone};
-use crate::ui::shared::session::Visitor;
+use crate::ui::shared::quorum::{self, stale_notice};
+use crate::ui::shared::session::{LoggedIn, Visitor};
 
 /// The most holds of one request whose history its page tells.
 const EXPLAINED_MAX: usize = 3;
@@ -43,8 +42,6 @@ const EXPLAINED_MAX: usize = 3;
 #[derive(Deserialize)]
 struct PaymentParams {
     id: String,
-    /// The key of a refund form, in links of earlier releases.
-    refund: Option<String>,
 }
 
 pub fn router() -> Router<Arc<App>> {
@@ -53,17 +50,14 @@ pub fn router() -> Router<Arc<App>> {
 
 async fn payment(
     State(app): State<Arc<App>>,
-    visitor: Visitor,
-    Query(PaymentParams { id, refund }): Query<PaymentParams>,
-) -> Result<Response, ErrorPage> {
+    LoggedIn(visitor): LoggedIn,
+    Params(PaymentParams { id }): Params<PaymentParams>,
+) -> Result<Markup, Problem> {
     let id = id.trim();
-    if let Some(key) = refund {
-        return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
-    }
     let freshness = app.try_catch_up().await;
-    let payment = lookup::payment(&visitor.caller, id, Some(&freshness)).await?;
+    let payment = quorum::look_up(&freshness, lookup::payment(&visitor.caller, id, Some(&freshness))).await?;
     let page = PaymentPage::new(&visitor, &payment, id, freshness.is_stale())?;
-    Ok(page_with_own_heading(&visitor, "/payments", &page.title(), &page.body(&app)).into_response())
+    Ok(page_with_own_heading(&visitor, "/payments", &page.title(), &page.body(&app)))
 }
 
 /// A request, reduced to what its page shows to this visitor.

@@ -11,8 +11,9 @@ use super::row::Row;
 use crate::position::Position;
 use crate::problem::Problem;
 use crate::rights::{Denied, Rights, Scope};
+use crate::ui::shared::field::{Field, InField, Kind, Mistake};
 use crate::ui::shared::layout::url;
-use crate::ui::shared::month::{date_field, day_at, ordinal};
+use crate::ui::shared::month::{date_range, day_at, ordinal};
 
 /// As in the search box.
 const TEXT_CHARS_MAX: usize = 256;
@@ -83,52 +84,39 @@ pub struct Filter {
     pub before: Option<(u64, u32)>,
 }
 
-/// A field that is wrong.
-pub struct Invalid {
-    pub field: &'static str,
-    pub problem: Box<Problem>,
-}
-
 impl Filter {
     /// `head` is the height of the chain.
     ///
     /// # Errors
     /// A field is invalid, or names an account that the token may not see.
-    pub fn new(params: &FilterParams, assets: &Assets, rights: &Rights, head: u64) -> Result<Self, Invalid> {
+    pub fn new(params: &FilterParams, assets: &Assets, rights: &Rights, head: u64) -> Result<Self, Mistake> {
         let text = params.q.trim().to_owned();
         if text.chars().count() > TEXT_CHARS_MAX {
-            return Err(invalid("q", format!("Words: at most {TEXT_CHARS_MAX} characters are allowed")));
+            return Err(Mistake::new("q", format!("at most {TEXT_CHARS_MAX} characters are allowed")));
         }
-        let day =
-            |field, label, text| date_field(text).map_err(|why| invalid(field, format!("{label}: {}", why.detail)));
-        let from = day("from", "From date", &params.from)?;
-        let to = day("to", "To date", &params.to)?;
-        if let (Some(from), Some(to)) = (from, to)
-            && from > to
-        {
-            return Err(invalid("to", format!("the dates start on {from}, after their end on {to}")));
-        }
-        let min = amount("min", "Min. amount", &params.min)?;
-        let max = amount("max", "Max. amount", &params.max)?;
+        let (from, to) = date_range(&params.from, &params.to)?;
+        let asset = choice("currency", &params.currency, assets.iter().map(|asset| (asset.to_string(), asset)))?;
+        let mut shown = assets.iter().filter(|each| asset.is_none_or(|asset| asset == *each));
+        let has_three_decimals = shown.any(|asset| asset.decimals() >= 3);
+        let min = amount("min", &params.min, has_three_decimals)?;
+        let max = amount("max", &params.max, has_three_decimals)?;
         // This tests `min > max` by value, whatever the number of decimals.
         if let (Some(min), Some(max)) = (min, max)
             && !min.is_between(None, Some(max))
         {
-            return Err(invalid("max", format!("the minimum amount {min} is above the maximum {max}")));
+            return Err(Mistake::new("max", format!("the minimum amount {min} is above the maximum {max}")));
         }
         let scope = given(&params.account).map(|text| Scope::try_from(text.to_owned())).transpose();
-        let account = scope.map_err(|why| invalid("account", format!("Account: {why}")))?;
+        let account = scope.map_err(|why| Mistake::new("account", why.to_string()))?;
         let author = given(&params.by).map(Author::parse).transpose();
-        let author = author.map_err(|why| invalid("by", format!("Author: {why}")))?.map(|author| author.to_string());
+        let author = author.map_err(|why| Mistake::new("by", why.to_string()))?.map(|author| author.to_string());
         if let Some(account) = account.as_ref().and_then(Scope::account).filter(|account| !rights.sees(account)) {
-            return Err(Invalid { field: "account", problem: Box::new(Denied::Account(account).into()) });
+            return Err(Denied::Account(account)).in_field("account");
         }
-        let asset = choice("currency", &params.currency, assets.iter().map(|asset| (asset.to_string(), asset)))?;
         let named_types = TYPES.iter().filter(|(code, ..)| !code.is_empty());
         let kind = choice("type", &params.r#type, named_types.map(|(code, _, kind)| ((*code).to_owned(), *kind)))?;
         let state = choice("state", &params.state, State::ALL.into_iter().map(|state| (state.code(), state)))?;
-        let before = given(&params.before).map(|text| cursor(text, head)).transpose();
-        let before = before.map_err(|problem| Invalid { field: "before", problem: Box::new(problem) })?;
+        let before = given(&params.before).map(|text| cursor(text, head)).transpose().in_field("before")?;
         Ok(Self {
             text,
             from,
@@ -182,35 +170,13 @@ impl FilterParams {
 
     /// A path with these filters and another cursor.
     pub fn url(&self, path: &str, before: &str) -> String {
-        let address = url(path, &[&self.fields()[..], &[("before", before)]].concat());
-        address.trim_end_matches('?').to_owned()
+        url(path, &[&self.fields()[..], &[("before", before)]].concat())
     }
 
-    /// The form, filled in as it was sent. `wrong` is the field that `#filter-error` is about.
-    pub fn form(&self, assets: &Assets, wrong: Option<&str>) -> Markup {
-        let aria_attributes =
-            |name| if wrong == Some(name) { (Some("true"), Some("filter-error")) } else { (None, None) };
-        let input = |name, label: &str, kind: &str, value: &str| {
-            let (invalid, described) = aria_attributes(name);
-            let is_amount = ["min", "max"].contains(&name);
-            html! { label.(format!("by-{name}")) {
-                (label)
-                input type=(kind) name=(name) value=(value) inputmode=[is_amount.then_some("decimal")]
-                    placeholder=[placeholder(name)] autocapitalize="off"
-                    spellcheck="false" aria-invalid=[invalid] aria-describedby=[described];
-            } }
-        };
-        let select = |name, label: &str, value: &str, options: Vec<(String, String)>| {
-            let (invalid, described) = aria_attributes(name);
-            html! { label.(format!("by-{name}")) {
-                (label)
-                select name=(name) aria-invalid=[invalid] aria-describedby=[described] {
-                    @for (code, text) in &options {
-                        option value=(code) selected[code.eq_ignore_ascii_case(value.trim())] { (text) }
-                    }
-                }
-            } }
-        };
+    /// The form, filled in as it was sent.
+    pub fn form(&self, assets: &Assets, wrong: Option<&Mistake>) -> Markup {
+        let input = |name, label: &str, kind, value: &str| Field::new(name, label, kind, value, wrong);
+        let select = |name, label: &str, value: &str, options| input(name, label, Kind::Choice(options), value);
         let any = || [(String::new(), "Any".to_owned())].into_iter();
         let currencies: Vec<_> =
             any().chain(assets.iter().map(|asset| (asset.to_string(), asset.to_string()))).collect();
@@ -223,18 +189,18 @@ impl FilterParams {
                 input type="checkbox" checked[wrong.is_some()];
                 "Show filters" @if self.count() > 0 { " (" (self.count()) " set)" }
             }
-            (input("q", "Words", "text", &self.q))
-            (input("account", "Account", "text", &self.account))
+            (input("q", "Words", Kind::Name, &self.q).placeholder("Memo, id, amount or key:value"))
+            (input("account", "Account", Kind::Name, &self.account).placeholder("A name, or a prefix and *"))
             (select("type", "Type", &self.r#type, types))
             (select("state", "State", &self.state, states))
-            (input("from", "From date", "date", &self.from))
-            (input("to", "To date", "date", &self.to))
+            (input("from", "From date", Kind::Date, &self.from))
+            (input("to", "To date", Kind::Date, &self.to))
             details.more open[has_rare_filter] {
                 summary { "More filters" }
                 div {
-                    (input("min", "Min. amount", "text", &self.min))
-                    (input("max", "Max. amount", "text", &self.max))
-                    (input("by", "Author", "text", &self.by))
+                    (input("min", "Min. amount", Kind::Number, &self.min))
+                    (input("max", "Max. amount", Kind::Number, &self.max))
+                    (input("by", "Author", Kind::Name, &self.by))
                     @if currencies.len() > 1 { (select("currency", "Currency", &self.currency, currencies)) }
                 }
             }
@@ -261,18 +227,6 @@ impl FilterParams {
     }
 }
 
-fn placeholder(field: &str) -> Option<&'static str> {
-    match field {
-        "q" => Some("Memo, id, amount or key:value"),
-        "account" => Some("A name, or a prefix and *"),
-        _ => None,
-    }
-}
-
-fn invalid(field: &'static str, why: String) -> Invalid {
-    Invalid { field, problem: Box::new(Problem::usage("bad_filter", why)) }
-}
-
 fn given(text: &str) -> Option<&str> {
     Some(text.trim()).filter(|text| !text.is_empty())
 }
@@ -282,20 +236,29 @@ fn quoted(text: &str) -> String {
     format!("{:?}", text.chars().take(40).collect::<String>())
 }
 
-fn amount(field: &'static str, label: &str, text: &str) -> Result<Option<Decimal>, Invalid> {
+fn amount(field: &str, text: &str, has_three_decimals: bool) -> Result<Option<Decimal>, Mistake> {
+    let Some(text) = given(text) else { return Ok(None) };
     let advice = "write a number without sign or currency, such as 12.50 or 1,500";
-    let wrong = || invalid(field, format!("{label}: {} is not an amount; {advice}", quoted(text)));
-    // The first reading is the likeliest: `1,500` is taken for fifteen hundred.
-    given(text).map(|text| Decimal::readings(text).next().ok_or_else(wrong)).transpose()
+    // The first reading is the likeliest: `1,500` is how the list shows fifteen hundred.
+    let read = Decimal::readings(text).next();
+    let read = read.ok_or_else(|| Mistake::new(field, format!("{} is not an amount; {advice}", quoted(text))))?;
+    match text.split_once('.') {
+        Some((whole, rest))
+            if !has_three_decimals && rest.len() == 3 && whole.len() <= 3 && !whole.starts_with('0') =>
+        {
+            Err(Mistake::new(field, format!("{text} is ambiguous: write {whole}{rest}, or at most two decimals")))
+        }
+        _ => Ok(Some(read)),
+    }
 }
 
-fn choice<T>(field: &'static str, text: &str, all: impl Iterator<Item = (String, T)>) -> Result<Option<T>, Invalid> {
+fn choice<T>(field: &'static str, text: &str, all: impl Iterator<Item = (String, T)>) -> Result<Option<T>, Mistake> {
     let Some(text) = given(text) else { return Ok(None) };
     let (codes, values): (Vec<_>, Vec<_>) = all.unzip();
     match codes.iter().position(|code| code.eq_ignore_ascii_case(text)) {
         Some(at) => Ok(values.into_iter().nth(at)),
-        None if codes.is_empty() => Err(invalid(field, format!("this ledger has no {field} to filter by"))),
-        None => Err(invalid(field, format!("unknown {field} {}; use one of {}", quoted(text), codes.join(", ")))),
+        None if codes.is_empty() => Err(Mistake::new(field, format!("this ledger has no {field} to filter by"))),
+        None => Err(Mistake::new(field, format!("unknown {field} {}; use one of {}", quoted(text), codes.join(", ")))),
     }
 }
 

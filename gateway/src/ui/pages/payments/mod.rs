@@ -13,7 +13,6 @@ mod table;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -25,8 +24,9 @@ use self::scan::{PAGE_ROWS, Scan};
 pub use self::table::table;
 use crate::app::App;
 use crate::position::Position;
+use crate::problem::Problem;
 use crate::rights::Scope;
-use crate::ui::shared::error_page::{ErrorPage, alert};
+use crate::ui::shared::error_page::Params;
 use crate::ui::shared::layout::{count, page, url};
 use crate::ui::shared::search_progress::stopped_early;
 use crate::ui::shared::session::Visitor;
@@ -35,7 +35,7 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/payments", get(list)).route("/payments.csv", get(csv::download))
 }
 
-async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Response, ErrorPage> {
+async fn list(visitor: Visitor, Params(params): Params<FilterParams>) -> Result<Response, Problem> {
     let caller = &visitor.caller;
     let client = visitor.caller.client();
     let _permit = caller.long_read().await?;
@@ -50,10 +50,7 @@ async fn list(visitor: Visitor, Query(params): Query<FilterParams>) -> Result<Re
     };
     let filter = match Filter::new(&params, &assets, &caller.token.rights, head) {
         Ok(filter) => filter,
-        Err(wrong) => {
-            let body = html! { (params.form(&assets, Some(wrong.field))) div #filter-error { (alert(&wrong.problem.detail)) } };
-            return Ok(respond(wrong.problem.code(), body));
-        }
+        Err(wrong) => return Ok(respond(wrong.problem.code(), wrong.with(&params.form(&assets, Some(&wrong))))),
     };
     let (rows, end) = Scan::new(caller, &visitor.calendar, filter.clone()).page(head).await?;
     let is_first = params.before.is_empty();

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_client::ledger::{Account, Day, EntryLine, LineKind, Request, Step};
-use raftbank_client::{ApiError, Calendar, Moved, NodeClient, principal_lines};
+use raftbank_client::ledger::{Account, Asset, Balance, Day, EntryLine, LineKind, Request, Step};
+use raftbank_client::{ApiError, Calendar, Moved, NodeClient, headline_amounts, principal_lines};
 use raftbank_frontend::payment::{Summary, listed_day};
 
 use crate::rights::{Rights, Scope};
@@ -15,6 +15,10 @@ use crate::ui::shared::payment_summary::{detail, is_forced, read_progress};
 pub struct Row {
     pub moved: Moved,
     pub summary: Summary,
+    /// What the request itself has moved in each asset, in minor units. Refunds are negative.
+    pub moved_units: Vec<(Asset, Balance)>,
+    /// By how much it has changed the balances of the accounts that the list is about, likewise.
+    pub changes: Vec<(Asset, Balance)>,
     /// A sentence on its state.
     pub detail: String,
     pub is_forced: bool,
@@ -58,7 +62,11 @@ impl Row {
         let progress = read_progress(client, &entries).await?;
         let row = |(moved, lines): (&Moved, &Vec<EntryLine<'_>>)| {
             let summary = Summary::of(&moved.entry, lines, &progress, calendar.today());
-            Self::new(moved, lines, summary, rights, calendar)
+            let changes = lines.iter().filter(|line| line.moved).map(|line| {
+                let [from, to] = line.accounts().map(|account| Balance::from(is_shown(account)));
+                (line.amount.asset, (to - from) * Balance::from(line.amount))
+            });
+            Self { changes: changes.collect(), ..Self::new(moved, lines, summary, rights, calendar) }
         };
         Ok(requests.iter().zip(&lines).map(row).collect())
     }
@@ -88,6 +96,8 @@ impl Row {
             memo: memo.to_owned(),
             metadata: metadata.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             moved: moved.clone(),
+            moved_units: moved_units(lines),
+            changes: Vec::new(),
             summary,
             kind,
             label: label(request, step, kind, rights),
@@ -95,6 +105,15 @@ impl Row {
             payees,
         }
     }
+}
+
+/// [`Row::moved_units`]. A hold moves nothing: its captures do.
+fn moved_units(lines: &[EntryLine<'_>]) -> Vec<(Asset, Balance)> {
+    let moved = lines.iter().filter(|line| line.moved).cloned();
+    let (refunds, payments): (Vec<_>, Vec<_>) = moved.partition(|line| line.kind == LineKind::Refund);
+    let signed =
+        |lines, sign| headline_amounts(lines).into_iter().map(move |sum| (sum.asset, sign * Balance::from(sum)));
+    signed(&payments, 1).chain(signed(&refunds, -1)).collect()
 }
 
 /// The steps of a transaction. Other requests have none.

@@ -1,15 +1,16 @@
-//! The review step before money moves, which shows the result of a dry run.
+//! The review step of a form, which shows the result of a dry run.
 
 use maud::{Markup, html};
 use raftbank_client::ledger::{Account, Entry, Operation, Outcome, RelatedHold};
 use raftbank_client::{AccountAfter, WriteReport};
 
-use super::activity::parties;
-use super::amounts::{available, balance, money};
-use super::layout::{account, count, guard, hidden, request, text};
-use super::session::Visitor;
+use super::{Action, Input, REVIEWED, SEEN};
 use crate::api::write::Write;
 use crate::problem::Problem;
+use crate::ui::shared::activity::parties;
+use crate::ui::shared::amounts::{available, balance, money};
+use crate::ui::shared::layout::{account, count, page, text};
+use crate::ui::shared::session::Visitor;
 
 /// What a write would do now.
 pub struct Review {
@@ -17,18 +18,16 @@ pub struct Review {
     /// The hold that it captures, without which a capture has no line.
     pub holds: Vec<RelatedHold>,
     pub warnings: Vec<String>,
+    pub title: &'static str,
+    /// The label of the button.
+    pub label: &'static str,
+    /// What the movements leave unsaid.
+    pub effect: Markup,
+    /// Further rows of a `dl`.
+    pub details: Markup,
+    /// The amounts that were shown, if the input does not state them. The confirmation carries them along.
+    pub reviewed: String,
     balances: Vec<AccountAfter>,
-}
-
-/// The form that sends a reviewed write.
-pub struct Confirmation<'a> {
-    /// Where it is posted.
-    pub action: &'a str,
-    pub fields: &'a [(&'a str, &'a str)],
-    /// The label of its button.
-    pub label: &'a str,
-    /// The label and the target of the link that leads back.
-    pub back: (&'a str, &'a str),
 }
 
 impl Review {
@@ -36,7 +35,7 @@ impl Review {
     ///
     /// # Errors
     /// The refusal that it would get.
-    pub async fn of(visitor: &Visitor, write: &Write<'_>) -> Result<Self, Problem> {
+    pub(super) async fn of(visitor: &Visitor, write: &Write<'_>) -> Result<Self, Problem> {
         let WriteReport { entry, balances, mut warnings, .. } = write.dry_run().await?;
         let entry = entry.unwrap_or_else(|| Entry { request: write.request.clone(), outcome: Outcome::Committed });
         let today = visitor.calendar.today();
@@ -49,13 +48,26 @@ impl Review {
             }
             _ => {}
         }
-        Ok(Self { entry, holds: Vec::new(), warnings, balances })
+        let [effect, details] = Default::default();
+        let reviewed = String::new();
+        Ok(Self { entry, holds: Vec::new(), warnings, title: "", label: "", effect, details, reviewed, balances })
     }
 
-    /// The warnings, movements and resulting balances, and the button. `details` are further rows of a `dl`.
-    pub fn draw(&self, visitor: &Visitor, details: &Markup, confirmation: &Confirmation<'_>) -> Markup {
-        let Self { entry, holds, warnings, balances } = self;
-        let Confirmation { action, fields, label, back } = confirmation;
+    /// The page with the review and its confirmation.
+    pub(super) fn page<A: Action>(mut self, visitor: &Visitor, action: &A, input: &mut Input) -> Markup {
+        action.describe(visitor, input, &mut self);
+        input.set(SEEN, &action.fingerprint());
+        let (back, to) = match action.edit(visitor, input) {
+            Some(_) => ("Edit", input.edit_url()),
+            None => ("Cancel", A::origin(input).1),
+        };
+        input.set(REVIEWED, &self.reviewed);
+        let confirmation = input.confirmation(visitor, &html! { button.main { (self.label) } a href=(to) { (back) } });
+        page(visitor, A::SECTION, self.title, &self.draw(visitor, &confirmation))
+    }
+
+    fn draw(&self, visitor: &Visitor, confirmation: &Markup) -> Markup {
+        let Self { entry, holds, warnings, effect, details, balances, .. } = self;
         let lines = entry.lines(holds);
         let pays = |name: &Account| lines.iter().any(|line| *line.from == *name) && !name.is_world();
         let overdrawn = balances.iter().filter(|after| pays(&after.name) && after.available() < 0);
@@ -68,6 +80,7 @@ impl Review {
                     p { (parties(visitor, &line.from, &line.to)) }
                     @if !line.memo.is_empty() { p.faint.name { (text(line.memo)) } }
                 } }
+                (effect)
                 dl {
                     @if let Operation::Pending { timeout_ms, four_eyes, .. } = &entry.request.operation {
                         dt { "Type" }
@@ -79,12 +92,7 @@ impl Review {
                     (details)
                 }
                 @if !balances.is_empty() { (balances_after(visitor, balances, pays)) }
-                form.row method="post" action=(action) {
-                    (guard(visitor))
-                    (hidden(fields))
-                    button.main { (label) }
-                    a href=(back.1) { (back.0) }
-                }
+                (confirmation)
                 p.faint { "Nothing has been recorded yet." }
             }
         }
@@ -105,12 +113,4 @@ fn balances_after(visitor: &Visitor, balances: &[AccountAfter], pays: impl Fn(&A
             }
         } } }
     } } }
-}
-
-/// The notice that replaces a review once the form's key has been used. `again` leads to a new form.
-pub fn already_submitted(id: &str, again: &str, label: &str) -> Markup {
-    html! { p.says role="status" {
-        "This form has already been submitted as " (request(id)) ". It cannot move money twice. "
-        a href=(again) { (label) }
-    } }
 }

@@ -114,7 +114,7 @@ fn assert_payments_agree(api: &Api, history: &History) {
             .find(|cells| cells.get(2) == Some(&id.as_str()));
         let cells = cells.unwrap_or_else(|| panic!("no {id} in {csv}"));
         let listed_refund = if cells[7].is_empty() { "0" } else { cells[7] };
-        assert_eq!([cells[4], cells[5], listed_refund], [&state, &amount, &refunded], "{id}");
+        assert_eq!([cells[4], cells[cells.len() - 2], listed_refund], [&state, &amount, &refunded], "{id}");
         let filtered =
             page(api, &api.token, &format!("/payments.csv?type=all&state={state}&min={amount}&max={amount}"));
         assert!(filtered.contains(&format!(",{id},")), "{id} {payment}: {filtered}");

@@ -1,96 +1,63 @@
-//! The trial balance at a date: by asset and account prefix with subtotals, or every account as CSV.
+//! The trial balance at a date: by asset and account prefix with subtotals, or account by account as CSV.
 
 mod groups;
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::Query;
 use axum::response::Response;
-use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::When;
 use raftbank_client::ledger::{Account, AccountState, Asset, Day};
 use raftbank_client::text::{BOM, text_cell, write_row};
-use raftbank_client::{Calendar, ScanAt, ScannedAccount};
-use serde::Deserialize;
+use raftbank_client::{ReportPrefix, ScanAt, ScannedAccount};
 
 use self::groups::{Section, Sections, Subtotal};
-use crate::app::App;
+use super::ReportParams;
 use crate::caller::Caller;
 use crate::problem::Problem;
 use crate::streaming::{Download, Spool};
 use crate::ui::shared::amounts::number;
-use crate::ui::shared::document::download;
-use crate::ui::shared::error_page::ErrorPage;
-use crate::ui::shared::layout::{account_between, badge, count, url};
-use crate::ui::shared::month::{Month, date_field};
+use crate::ui::shared::document::{download, file_name};
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::field::{Field, InField, Kind, Mistake};
+use crate::ui::shared::layout::{account_between, badge, count, hidden, url};
+use crate::ui::shared::month::{span, true_end};
 use crate::ui::shared::session::Visitor;
 
-/// Selects a trial balance and a page of it.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct TrialBalanceParams {
-    /// The start of the turnover on the same page, which links keep.
-    pub from: String,
-    /// By default, the end of last month.
-    at: String,
-    /// Only the accounts whose names start with this.
-    under: String,
-    /// Only the accounts of the asset with this code.
-    asset: String,
-    /// The page starts after this account.
-    after: String,
+/// The form of the section. It keeps what the turnover's form has selected.
+pub(super) fn form(params: &ReportParams, last: Day, mistake: Option<&Mistake>) -> Markup {
+    html! { form.inline action="/month-end#trial-balance" {
+        (hidden(&[("from", &params.from), ("account", &params.account), ("group", &params.group)]))
+        (Field::new("at", "Date", Kind::Date, &params.at, mistake).or(&last))
+        (Field::new("under", "Prefix", Kind::Name, &params.under, mistake))
+        button { "Show" }
+    } }
 }
 
-impl TrialBalanceParams {
-    /// The first day of the page's period: by default, the start of the last day's month.
-    ///
-    /// # Errors
-    /// `bad_range`.
-    pub fn first_day(&self, last: Day) -> Result<Day, Problem> {
-        Ok(date_field(&self.from)?.unwrap_or(Month::of(last).days().0))
-    }
-}
-
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/trial-balance.csv", get(csv))
-}
-
-/// The day of the trial balance, and its section of the month-end page.
+/// The section of the month-end page.
 ///
 /// # Errors
-/// The visitor may not see all accounts, a parameter is invalid, or no node responds.
-pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(Day, Markup), Problem> {
-    let under = params.under.trim();
-    let selected = raftbank_client::prefix(if under.is_empty() { "*" } else { under })?;
+/// A parameter is invalid, or no node responds.
+pub(super) async fn section(visitor: &Visitor, params: &ReportParams) -> Result<Markup, Mistake> {
+    let (selected, day) = selection(visitor, params)?;
     let prefix = selected.start().as_str();
+    let under = params.under.trim();
     let only = params.asset.as_str();
     let mut sections = Sections::new(prefix, &params.after);
-    let add = |ScannedAccount { account, state, .. }| {
-        if selected.matches(&account) && (only.is_empty() || state.asset.code() == only) {
-            sections.add(account, state);
-        }
-    };
-    let day = scan(&visitor.caller, &visitor.calendar, &params.at, add).await?;
-    let first = params.first_day(day)?;
-    let account = |name: &Account| account_between(visitor, name, Some(first), day);
-    let at = day.to_string();
+    scan(&visitor.caller, &selected, only, day, |account, state| sections.add(account, state)).await?;
+    let first = params.first_day(day).ok();
+    let account = |name: &Account| account_between(visitor, name, first, day);
+    let last = params.last_day(visitor.calendar.today())?;
+    let at = last.to_string();
     let link = |under: &str, asset: &str, after: &str| {
         url("/month-end", &[("from", &params.from), ("at", &at), ("under", under), ("asset", asset), ("after", after)])
             + "#trial-balance"
     };
     let parents = prefix.match_indices(':').map(|(colon, _)| &prefix[..=colon]).filter(|parent| *parent != prefix);
-    let markup = html! { section.card #trial-balance {
+    Ok(html! { section.card #trial-balance {
         div.row {
             h2 { "Trial balance at the end of " time { (day) } }
-            a href=(url("/trial-balance.csv", &[("at", &at)])) { "Download CSV" }
+            a href=(url("/trial-balance.csv", &[("at", &at), ("under", under), ("asset", only)])) { "Download CSV" }
         }
-        form.inline action="/month-end#trial-balance" {
-            label { "Date" input type="date" name="at" value=(day); }
-            label { "Prefix" input name="under" value=(under) maxlength="65" autocapitalize="off"; }
-            button { "Show" }
-        }
+        (form(params, last, None))
         @if !prefix.is_empty() || !only.is_empty() { p.name {
             a href=(link("", "", "")) { "All accounts" }
             @for parent in parents { " › " a href=(link(parent, only, "")) { (parent) "*" } }
@@ -101,8 +68,7 @@ pub async fn section(visitor: &Visitor, params: &TrialBalanceParams) -> Result<(
                 (rows(account, *asset, section, under, |under, after| link(under, asset.code(), after)))
             } } }
         }
-    } };
-    Ok((day, markup))
+    } })
 }
 
 /// The rows of one asset. `link` leads to its page under a prefix and after an account.
@@ -150,37 +116,45 @@ fn rows(
     } }
 }
 
-/// Calls `each` with the rows of the trial balance, in name order, and returns its day.
-async fn scan(
-    caller: &Caller,
-    calendar: &Calendar,
-    at: &str,
-    each: impl FnMut(ScannedAccount),
-) -> Result<Day, Problem> {
-    caller.see_all()?;
-    let this_month = Month::of(calendar.today());
-    let last_month = this_month.before().unwrap_or(this_month);
-    let day = date_field(at)?.unwrap_or(last_month.days().1);
-    if calendar.until_now(When::Day(day.number())) != When::Day(day.number()) {
-        return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
-    }
-    let client = caller.client();
-    let _place = caller.long_read().await?;
-    client.catch_up().await?;
-    client.scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, each).await?;
-    Ok(day)
+/// The accounts and the day. A day that has not come is replaced by today.
+fn selection(visitor: &Visitor, params: &ReportParams) -> Result<(ReportPrefix, Day), Mistake> {
+    let under = params.under.trim();
+    let prefix = raftbank_client::prefix(if under.is_empty() { "*" } else { under }).in_field("under")?;
+    let last = params.last_day(visitor.calendar.today())?;
+    Ok((prefix, true_end(&visitor.calendar, span(None, Some(last))).unwrap_or(last)))
 }
 
-async fn csv(visitor: Visitor, Query(params): Query<TrialBalanceParams>) -> Result<Response, ErrorPage> {
+/// Calls `each` with the selected accounts, in name order. An empty `asset` selects every asset.
+async fn scan(
+    caller: &Caller,
+    prefix: &ReportPrefix,
+    asset: &str,
+    day: Day,
+    mut each: impl FnMut(Account, AccountState),
+) -> Result<(), Problem> {
+    let _place = caller.long_read().await?;
+    let filter = |ScannedAccount { account, state, .. }| {
+        if prefix.matches(&account) && (asset.is_empty() || state.asset.code() == asset) {
+            each(account, state);
+        }
+    };
+    caller.client().scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, filter).await?;
+    Ok(())
+}
+
+pub(super) async fn csv(visitor: Visitor, Params(params): Params<ReportParams>) -> Result<Response, Problem> {
+    visitor.caller.see_all()?;
+    let (prefix, day) = selection(&visitor, &params).map_err(|mistake| *mistake.problem)?;
     let sending = Download::admit(visitor.caller)?;
     let mut spool = Spool::default();
     let mut line = String::new();
-    let add = |ScannedAccount { account, state, .. }| {
+    let add = |account: Account, state: AccountState| {
         line.clear();
         write_row(&mut line, &[&*text_cell(account.as_str()), &state.asset.show(state.balance), state.asset.code()]);
         spool.push(&line);
     };
-    let day = scan(sending.caller(), &visitor.calendar, &params.at, add).await?;
+    scan(sending.caller(), &prefix, &params.asset, day, add).await?;
     let body = sending.respond(format!("{BOM}account,balance,asset\n").into(), spool.into_pieces()).await?;
-    Ok(download(&format!("trial-balance-{day}.csv"), body))
+    let asset = if params.asset.bytes().all(|byte| byte.is_ascii_alphanumeric()) { &params.asset } else { "" };
+    Ok(download(&file_name(&["trial-balance", prefix.start().as_str(), asset, &day.to_string()], "csv"), body))
 }

@@ -3,31 +3,26 @@
 mod chart;
 mod prefixes;
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::Query;
 use axum::response::Response;
-use axum::routing::get;
 use futures_util::stream;
 use maud::{Markup, html};
-use raftbank_client::api::{TURNOVER_ROWS_MAX, TurnoverGroup, UNSUPPORTED, When};
+use raftbank_client::api::{TURNOVER_ROWS_MAX, TurnoverGroup};
 use raftbank_client::journal::Audience;
 use raftbank_client::ledger::{Account, Day};
 use raftbank_client::text::BOM;
-use raftbank_client::{ReportPrefix, Span, TurnoverReport, TurnoverRow};
+use raftbank_client::{ReportPrefix, TurnoverReport, TurnoverRow};
 use raftbank_frontend::turnover::count_accounts;
-use serde::Deserialize;
 
+use super::ReportParams;
 use crate::api::turnover::report;
-use crate::app::App;
 use crate::problem::Problem;
 use crate::streaming::Download;
 use crate::ui::shared::amounts::number;
-use crate::ui::shared::document::download;
-use crate::ui::shared::error_page::ErrorPage;
+use crate::ui::shared::document::{download, file_name};
+use crate::ui::shared::error_page::Params;
+use crate::ui::shared::field::{Field, InField, Kind, Mistake};
 use crate::ui::shared::layout::{account_between, count, url};
-use crate::ui::shared::month::{Month, date_field, ordinal};
+use crate::ui::shared::month::{Month, days_in_name, ordinal, span};
 use crate::ui::shared::session::Visitor;
 
 /// The page size.
@@ -37,50 +32,45 @@ const BY_PREFIX: &str = "prefix";
 /// The chart of a longer span goes by month, unless the rows are days.
 const CHART_DAYS_MAX: u32 = 92;
 
-/// Selects a turnover and a page of it. It shares `at` and `under` with the trial balance.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct TurnoverParams {
-    /// By default, the start of the last day's month.
-    from: String,
-    at: String,
-    under: String,
-    /// Exactly this account, in place of `under`.
-    account: String,
-    /// A [`TurnoverGroup`]. By default, a row stands for the accounts whose names agree up to the next colon.
-    group: String,
-    /// The cursor.
-    page: String,
-}
-
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/turnover.csv", get(csv))
-}
-
-impl TurnoverParams {
+impl ReportParams {
     fn only(&self) -> Option<&str> {
         Some(self.account.trim()).filter(|name| !name.is_empty())
     }
 
+    /// By default, a row stands for the accounts whose names agree up to the next colon.
     fn is_by_prefix(&self) -> bool {
         ["", BY_PREFIX].contains(&self.group.as_str())
     }
 
     /// Rows by prefix are folded from a report by account.
-    async fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Problem> {
-        let first = date_field(&self.from)?.unwrap_or(Month::of(last).days().0);
-        let [from, to] = [first, last].map(|day| Some(When::Day(day.number())));
+    async fn report(&self, visitor: &Visitor, last: Day) -> Result<TurnoverReport, Mistake> {
+        let span = span(Some(self.first_day(last)?), Some(last));
         let under = Some(self.under.trim()).filter(|under| !under.is_empty() && self.only().is_none());
         let group = if self.is_by_prefix() { "" } else { &self.group };
-        report(&visitor.caller, under, self.only(), Span { from, to }, group, &visitor.calendar).await
+        let field = if group.is_empty() || group.parse::<TurnoverGroup>().is_ok() { "account" } else { "group" };
+        report(&visitor.caller, under, self.only(), span, group, &visitor.calendar).await.in_field(field)
     }
+}
+
+/// The form of the section.
+pub(super) fn form(params: &ReportParams, last: Day, mistake: Option<&Mistake>) -> Markup {
+    let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
+    let groups = Kind::Choice(groups.map(|name| (name.to_owned(), name.to_owned())).collect());
+    html! { form.inline action="/month-end#turnover" {
+        (Field::new("from", "From", Kind::Date, &params.from, mistake).or(&Month::of(last).days().0))
+        (Field::new("at", "Through", Kind::Date, &params.at, mistake).or(&last))
+        (Field::new("under", "Prefix", Kind::Name, &params.under, mistake))
+        (Field::new("account", "Or exactly this account", Kind::Name, &params.account, mistake))
+        (Field::new("group", "One row for each", groups, &params.group, mistake))
+        button { "Show" }
+    } }
 }
 
 /// The section for the days up to `last`.
 ///
 /// # Errors
 /// A parameter is invalid, or no node responds.
-pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> Result<Markup, Problem> {
+pub(super) async fn section(visitor: &Visitor, params: &ReportParams, last: Day) -> Result<Markup, Mistake> {
     let report = params.report(visitor, last).await?;
     let first = report.from.unwrap_or(last);
     let client = visitor.caller.client();
@@ -91,12 +81,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
     } else {
         client.turnover(&report, after, ROWS_MAX, |_, _| {}).await.map(|page| (page.rows, page.next))
     };
-    let (rows, next) = match page {
-        Err(error) if error.code == UNSUPPORTED => {
-            return Ok(html! { p.says { "Turnover appears here once a node has been upgraded." } });
-        }
-        page => page?,
-    };
+    let (rows, next) = page?;
     // Over all accounts, money in equals money out, and is no figure of the business.
     let is_all = report.prefix.start().as_str().is_empty();
     let chart = if is_all { None } else { Some(chart(visitor, &report, first, last).await?) };
@@ -105,7 +90,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
     let account = |name: &Account| account_between(visitor, name, Some(first), last);
     Ok(html! { section.card #turnover {
         (selection.heading())
-        (selection.form())
+        (form(params, last, None))
         (selection.description(accounts))
         @if let Some(chart) = chart { (chart) }
         @if rows.is_empty() { p.faint { "Nothing to report for these names and days." } }
@@ -117,7 +102,7 @@ pub async fn section(visitor: &Visitor, params: &TurnoverParams, last: Day) -> R
     } })
 }
 
-/// [`TurnoverParams`] with the defaults filled in, as the form and the links repeat them.
+/// [`ReportParams`] with the defaults filled in, as the links repeat them.
 struct Selection<'a> {
     first: Day,
     last: Day,
@@ -130,7 +115,7 @@ struct Selection<'a> {
 }
 
 impl<'a> Selection<'a> {
-    fn new(params: &'a TurnoverParams, report: &'a TurnoverReport, first: Day, last: Day) -> Self {
+    fn new(params: &'a ReportParams, report: &'a TurnoverReport, first: Day, last: Day) -> Self {
         let only = params.only().unwrap_or_default();
         let under = if only.is_empty() { params.under.trim() } else { "" };
         let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
@@ -156,22 +141,6 @@ impl<'a> Selection<'a> {
         html! { div.row {
             h2 { "Turnover from " time { (self.first) } " through " time { (self.last) } }
             a href=(self.link("/turnover.csv", self.under, "")) { "Download CSV" }
-        } }
-    }
-
-    fn form(&self) -> Markup {
-        let Self { first, last, only, under, group, .. } = *self;
-        let groups = [BY_PREFIX].into_iter().chain(TurnoverGroup::ALL.iter().map(|group| group.name()));
-        html! { form.inline action="/month-end#turnover" {
-            label { "From" input type="date" name="from" value=(first); }
-            label { "Through" input type="date" name="at" value=(last); }
-            label { "Prefix" input name="under" value=(under) maxlength="65" autocapitalize="off"; }
-            label { "Or exactly this account" input name="account" value=(only) maxlength="64" autocapitalize="off"; }
-            label {
-                "One row for each"
-                select name="group" { @for name in groups { option selected[name == group] { (name) } } }
-            }
-            button { "Show" }
         } }
     }
 
@@ -236,13 +205,13 @@ fn table(
 }
 
 /// The file that `bankctl -o csv --excel turnover` writes. It holds one page at a time.
-async fn csv(visitor: Visitor, Query(params): Query<TurnoverParams>) -> Result<Response, ErrorPage> {
-    let last = date_field(&params.at)?.unwrap_or(visitor.calendar.today());
-    let report = params.report(&visitor, last).await?;
-    let name = format!("turnover-{}-to-{last}.csv", report.from.unwrap_or(last));
+pub(super) async fn csv(visitor: Visitor, Params(params): Params<ReportParams>) -> Result<Response, Problem> {
+    let report = async { params.report(&visitor, params.last_day(visitor.calendar.today())?).await };
+    let report = report.await.map_err(|mistake| *mistake.problem)?;
+    let name =
+        file_name(&["turnover", report.prefix.start().as_str(), &days_in_name(report.from, Some(report.to))], "csv");
     let client = visitor.caller.client();
     let sending = Download::admit(visitor.caller)?;
-    client.catch_up().await?;
     let mut header = BOM.to_owned();
     report.write_csv_header(&mut header);
     let pieces = stream::try_unfold(Some((client, report, None::<String>)), |state| async move {

@@ -1,0 +1,101 @@
+//! What has become of a submitted form: it is done, or it is in doubt.
+//!
+//! A cookie keeps the URL of a form in doubt, so that every page leads back to it instead of to a second payment.
+
+use axum::http::StatusCode;
+use axum::http::header::SET_COOKIE;
+use axum::response::{IntoResponse, Response};
+use maud::{Markup, html};
+use raftbank_client::Found;
+use raftbank_client::ledger::{Outcome, RequestId};
+use tokio::time::timeout;
+
+use super::input::SENT;
+use super::{Action, Input};
+use crate::problem::Problem;
+use crate::ui::shared::activity::{kind, subject, summary};
+use crate::ui::shared::layout::{page, request, text, time};
+use crate::ui::shared::quorum::PATIENCE;
+use crate::ui::shared::session::Visitor;
+
+/// The name of the button that gives up a form in doubt.
+pub const DISMISS: &str = "dismiss";
+
+/// The banner on a form's result. Anyone can write `id` into a link, so the ledger must confirm it.
+pub async fn confirmation(visitor: &Visitor, id: &str) -> Option<Markup> {
+    let found = timeout(PATIENCE, visitor.caller.look_up(&RequestId::parse(id).ok()?)).await.ok()?.ok()?;
+    let operation = &found.entry.request.operation;
+    (visitor.caller.wrote(&found) && found.entry.outcome == Outcome::Committed).then(|| {
+        html! { p #done .says.good role="status" {
+            strong { "Done: " } (kind(operation)) @if !operation.has_steps() { " " (subject(visitor, &found.entry)) }
+            " was recorded as " (request(id)) "."
+        } }
+    })
+}
+
+/// The page that replaces a form once it has been executed. `is_reused`: it was just sent with other details.
+pub async fn already_done<A: Action>(
+    visitor: &Visitor,
+    input: &Input,
+    found: &Found,
+    is_reused: bool,
+) -> Result<Response, Problem> {
+    let mut moved = visitor.caller.client().resolved(found).await?;
+    visitor.caller.token.rights.redact_control(&mut moved.entry.request);
+    let (label, origin) = A::origin(input);
+    let own = &moved.entry.request;
+    let body = html! {
+        p #done .says.(if is_reused { "open" } else { "good" }) role="status" {
+            "This form has already been submitted as " (request(own.id.as_str()))
+            @if is_reused { ", with other details" } ". It was executed once, and cannot be executed again."
+        }
+        section.card.narrow {
+            p { strong { (kind(&own.operation)) } " · " (time(visitor, moved.time_ms)) }
+            (summary(visitor, &moved))
+            p { a href=(origin) { (label) } }
+        }
+    };
+    let status = if is_reused { StatusCode::CONFLICT } else { StatusCode::OK };
+    Ok((status, page(visitor, A::SECTION, "Already done", &body)).into_response())
+}
+
+/// The page of a form that was sent, and of which the ledger has no record so far.
+pub fn in_doubt<A: Action>(visitor: &Visitor, input: &Input, has_quorum: bool) -> Response {
+    let buttons = html! {
+        button.main { "Retry" }
+        a href=(input.review_url()) { "Check again" }
+        @if has_quorum { button name=(DISMISS) value="true" { "Do not retry" } }
+    };
+    let body = html! {
+        p.says.open role="alert" {
+            "The cluster has not confirmed this request, so it may or may not have been executed. Do not enter it again."
+        }
+        section.card.narrow {
+            p.name { strong { (text(&A::summary(input))) } }
+            dl { dt { "Id" } dd { code { (input.id) } } }
+            p {
+                @if has_quorum { "The cluster works, and has no record of it so far. " }
+                @else { "This gateway " a href="/" { "cannot reach a quorum" } ". " }
+                "A retry is safe: it has the same id, so the request is executed at most once."
+            }
+            (input.confirmation(visitor, &buttons))
+        }
+    };
+    page(visitor, A::SECTION, "Outcome unknown", &body).into_response()
+}
+
+/// Returns the URL of this form if it is in doubt. Its own pages then need no reminder.
+pub fn take_doubt(visitor: &mut Visitor, input: &Input) -> Option<String> {
+    let start = input.review_url().split('&').next().map(|start| format!("{start}&"))?;
+    visitor.doubt.take_if(|url| url.starts_with(&start))
+}
+
+/// Sets the cookie of a form in doubt, and removes it once that form is settled.
+pub fn with_doubt(visitor: &Visitor, input: &Input, was_in_doubt: bool, response: Response) -> Response {
+    let url = match input.get(SENT) {
+        "" if !was_in_doubt => return response,
+        "" => String::new(),
+        _ => input.review_url(),
+    };
+    ([(SET_COOKIE, visitor.doubt_cookie(&url))], response).into_response()
+}
