@@ -22,7 +22,8 @@ class Errors(Case):
         self.visit_all({f"mistake-{field}": page for field, page in pages.items()})
 
     def test_a_link_from_another_site_opens_a_page_but_fills_no_form(self):
-        for path, says in {"/account?name=bob": "Statement", "/pay/review?id=x&from=alice&to=bob&amount=9": "Memo"}.items():
+        pages = {"/account?name=bob": "Statement", "/pay/review?id=x&from=alice&to=bob&amount=9": "Memo"}
+        for path, says in pages.items():
             self.browser.go(f"data:text/html,<a href='{self.bank.url}{path}'>link</a>")
             self.browser.click("a")
             self.browser.says(says)
@@ -33,5 +34,6 @@ class Errors(Case):
         self.browser.size(PHONE)
         self.browser.run("document.documentElement.style.fontSize = '200%'")
         self.shoot("large-text")
-        spilled = "return [...document.querySelectorAll('nav a')].filter(link => link.scrollWidth > link.clientWidth).length"
+        spilled = """return [...document.querySelectorAll('nav a')]
+          .filter(link => link.scrollWidth > link.clientWidth).length"""
         self.assertEqual(self.browser.run(spilled), 0)

@@ -1,5 +1,8 @@
 """The Cluster page of five nodes."""
 
+import os
+import signal
+
 from case import Case
 
 
@@ -36,6 +39,17 @@ class FiveNodes(Case):
         self.browser.click("#link-n1-n3")
         self.browser.says("Cut", "#link-n1-n3")
         self.assertEqual(self.cut_links(), 5)
+
+    def test_a_hung_node_can_be_killed_and_started(self):
+        pid = self.bank.description()["nodes"][1]["pid"]
+        os.kill(pid, signal.SIGSTOP)
+        self.browser.size(1280, 720)
+        self.go("/")
+        self.browser.says("Not shown: n2", "#logs")
+        self.browser.says("old: via", ".members")
+        self.shoot("hung-node")
+        self.browser.click("#kill-n2")
+        self.browser.click("#start-n2")
 
     def test_no_verdict_stays_without_a_connection(self):
         self.go("/")

@@ -8,13 +8,10 @@ from case import Case
 
 OPTIONS = ("--nodes", "5", "--asset", "EUR", "--accounts", "alice:100000,bob:0")
 CONFIRM = "main form[method=post] button.main"
-# As a browser whose connection breaks before the response arrives.
-POST_UNSEEN = """const button = document.querySelector(arguments[0]), form = button.form;
-return fetch(form.getAttribute('action'), {method: 'POST', body: new URLSearchParams(new FormData(form, button))})
-  .then(() => null)"""
-DOUBLE_CLICK = """const button = document.querySelector(arguments[0]), form = button.form;
-fetch(form.getAttribute('action'), {method: 'POST', keepalive: true, body: new URLSearchParams(new FormData(form, button))});
-button.click()"""
+# Posts a button's form, and leaves the page as it is.
+POST = """const button = document.querySelector(arguments[0]);
+const body = new URLSearchParams(new FormData(button.form, button));
+const posted = fetch(button.form.getAttribute('action'), {method: 'POST', keepalive: true, body});"""
 
 
 class Forms(Case):
@@ -22,29 +19,30 @@ class Forms(Case):
 
     def setUp(self):
         super().setUp()
-        self.token = self.bank.httpd("token", "add", "clerk", "--role", "pay,approve,operate").strip()
+        self.name = f"clerk-{next(self.numbers)}"
+        self.token = self.bank.httpd("token", "add", self.name, "--role", "pay,approve,operate").strip()
         self.log_in(self.token)
 
     def tearDown(self):
         self.bank.bankctl("partition", "heal")
         self.browser.complaints()
-        self.bank.httpd("token", "revoke", "clerk")
 
     def recorded(self):
         """The number of the clerk's requests in the ledger, declined ones included."""
-        request = Request(f"{self.bank.url}/payments.csv?type=all&by=clerk", headers={"Cookie": f"raftbank={self.token}"})
-        with urlopen(request) as answer:
+        url = f"{self.bank.url}/payments.csv?type=all&by={self.name}"
+        with urlopen(Request(url, headers={"Cookie": f"raftbank={self.token}"})) as answer:
             return len(answer.readlines()) - 1
 
     def new_hold(self, **more):
         name = f"hold-{next(self.numbers)}"
-        market.write(self.bank, "holds", name, {"from": "alice", "to": "bob", "amount": "100", "expires_in_s": 3600, **more})
+        hold = {"from": "alice", "to": "bob", "amount": "100", "expires_in_s": 3600}
+        market.write(self.bank, "holds", name, hold | more)
         self.go(f"/request?id={name}")
 
     def review(self, **fields):
         self.browser.fill(**fields)
         self.browser.click("main button.main")
-        self.browser.says("Nothing has been recorded yet")
+        self.browser.says("Nothing is recorded until")
         return CONFIRM
 
     # Each of these leads up to the click that writes, and returns its button.
@@ -109,10 +107,11 @@ class Forms(Case):
         self.browser.says("Done:", "#done")
         result = self.browser.url()
         self.browser.ask("POST", "/back")
-        self.browser.ask("POST", "/refresh")
         if button == CONFIRM:
             self.browser.says("already been submitted", "#done")
             self.assertEqual(self.browser.text("main form"), "")
+        else:
+            self.browser.until(lambda: self.browser.text(button) in ("", "Unfreeze"))
         self.browser.go(result)
 
     def reload(self, button):
@@ -124,11 +123,11 @@ class Forms(Case):
 
     def double_click(self, button):
         self.browser.find(button)
-        self.browser.run(DOUBLE_CLICK, button)
+        self.browser.run(POST + "button.click()", button)
 
     def lost_response(self, button):
         self.browser.find(button)
-        self.browser.run(POST_UNSEEN, button)
+        self.browser.run(POST + "return posted.then(() => null)", button)
         self.browser.click(button)
 
     def expired_session(self, button):
@@ -145,7 +144,7 @@ class Forms(Case):
 
     def lost_quorum(self, button):
         self.browser.find(button)
-        key = self.browser.run("return document.querySelector(arguments[0]).form.querySelector('[name=id]').value", button)
+        key = self.browser.run("return document.querySelector(arguments[0]).form.elements.id.value", button)
         self.bank.bankctl("partition", "set", "n1/n2/n3/n4/n5")
         self.browser.click(button)
         self.browser.says("may or may not have been executed")
@@ -156,7 +155,7 @@ class Forms(Case):
         self.shoot("no-quorum")
         self.bank.bankctl("partition", "heal")
         self.bank.bankctl("balance", "alice")
-        self.browser.click("#doubt a")
+        self.browser.click(".doubt a")
         self.browser.says(key, "code")
         self.browser.click(CONFIRM)
         self.browser.says(key, "#done")
@@ -164,7 +163,8 @@ class Forms(Case):
     def test_every_form_is_executed_once_whatever_happens(self):
         forms = [self.transfer, self.hold, self.capture, self.approval, self.void, self.refund, self.opening,
                  self.freeze, self.closing, self.attestation]
-        mishaps = [self.back, self.reload, self.double_click, self.lost_response, self.expired_session, self.lost_quorum]
+        mishaps = [self.back, self.reload, self.double_click, self.lost_response, self.expired_session,
+                   self.lost_quorum]
         for count, (form, mishap) in enumerate(itertools.product(forms, mishaps), 1):
             case = f"{form.__name__} with {mishap.__name__}"
             button = form()
@@ -172,8 +172,31 @@ class Forms(Case):
                 self.browser.find(button)
                 self.shoot(f"form-{form.__name__}")
             mishap(button)
-            self.browser.find("#done.good")
-            self.assertEqual(self.browser.text("#doubt"), "", case)
+            self.browser.find("#done")
+            self.assertEqual(self.browser.text(".doubt"), "", case)
             self.assertEqual(self.recorded(), count, case)
             if mishap == self.reload:
                 self.shoot(f"form-{form.__name__}-done")
+
+    def test_each_request_in_doubt_has_its_own_reminder(self):
+        browser = self.browser
+        first = browser.ask("GET", "/window")
+        self.transfer()
+        browser.ask("POST", "/window", handle=browser.ask("POST", "/window/new")["handle"])
+        self.hold()
+        self.bank.bankctl("partition", "set", "n1/n2/n3/n4/n5")
+        browser.click(CONFIRM)
+        browser.says("Outcome unknown")
+        browser.ask("DELETE", "/window")
+        browser.ask("POST", "/window", handle=first)
+        browser.click(CONFIRM)
+        browser.says("Outcome unknown")
+        self.bank.bankctl("partition", "heal")
+        self.bank.bankctl("balance", "alice")
+        browser.click(CONFIRM)
+        browser.says("Done: Transfer was recorded")
+        browser.click(".doubt a")
+        browser.says("Hold of 7 from alice to bob")
+        browser.click("[name=dismiss]")
+        browser.says("New transfer")
+        self.assertEqual((browser.text(".doubt"), self.recorded()), ("", 1))

@@ -1,8 +1,8 @@
 //! The text of a search: found as a whole, or else word by word.
 //!
 //! A word is found in a text, as an amount (see [`Decimal`]), as an asset's code, or as a pair of metadata, written
-//! `key:value`, `key=value` or as two words. Double quotes make one word of several. An amount may have a sign, a currency
-//! sign or an asset's code, and a reference may start with `#`.
+//! `key:value`, `key=value` or as two words. Double quotes make one word of several. An amount may have a sign, a
+//! currency sign or an asset's code, and a reference may start with `#`.
 
 use raftbank_ledger::Money;
 

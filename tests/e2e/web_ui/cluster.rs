@@ -66,8 +66,8 @@ fn an_isolated_leaders_record_stays_uncommitted_and_is_replaced() {
     assert_eq!(browser.press(&format!("what=kill&one={isolated}")), 303);
     assert!(browser.page().html.contains(&format!("id=\"start-{isolated}\"")), "the next page shows the change");
     assert_eq!(browser.press(&format!("what=kill&one={isolated}")), 303, "a second click is no error");
-    eventually("the others miss it", || browser.page().text().contains("unreachable old: via"));
-    browser.page().has(&["unreachable old: via", &format!("Not shown: {isolated}.")]);
+    eventually("the others miss it", || browser.page().text().contains("old: via"));
+    browser.page().has(&["unreachable", "old: via", &format!("Not shown: {isolated}.")]);
     assert_eq!(browser.press(&format!("what=start&one={isolated}")), 303);
     eventually("its log is shown again", || browser.page().html.matches(">block 1</a>").count() == 3);
     for name in ["http", "relay", "n1%0Akill+n2"] {

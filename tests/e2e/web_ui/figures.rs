@@ -177,7 +177,10 @@ async fn frozen_account_has_nothing_available() {
 #[tokio::test]
 async fn transaction_counts_only_the_holds_that_it_has_not_released() {
     let market = Market::start().await;
-    let hold = |id: &str, amount: &str| json!({ "op": "hold", "id": id, "from": "buyer", "to": "fees", "amount": amount, "expires_in_s": 3_600 });
+    let hold = |id: &str, amount: &str| {
+        json!({ "op": "hold", "id": id, "from": "buyer", "to": "fees",
+            "amount": amount, "expires_in_s": 3_600 })
+    };
     market.steps("cart", json!([hold("desk", "200"), hold("lamp", "20"), hold("rug", "3")]));
     market.write("holds/desk/void", "no-desk", json!({}));
     assert_eq!(market.get("/request?id=cart").has(&["23.00 EUR Hold"]).state(), "Pending");

@@ -48,7 +48,7 @@ async fn capture_is_known_to_a_gateway_that_has_not_seen_it() {
     market.confirm(&market.admin, &review, "/capture", "").has(&["Done: Partial capture"]);
     market.gateway.restart_with(&[]).await.unwrap();
     market.get(&url).has(&["already been submitted", "70.00 EUR"]).lacks(&["Confirm"]);
-    market.confirm(&market.admin, &review, "/capture", "").has(&["Done: Partial capture"]);
+    market.confirm(&market.admin, &review, "/capture", "").has(&["Already done: Partial capture"]);
     assert_eq!(market.balance("buyer"), "3730.00");
 }
 

@@ -126,7 +126,8 @@ async function wholeFile(url, progress) {
   }));
   const body = await new Response(counted).blob(), start = await body.slice(0, 100).text();
   const first = start.slice(0, start.indexOf("\n") + 1), last = first.replace("begin", "end");
-  if (!first.startsWith("; raftbank begin ") || await body.slice(-last.length).text() !== last) throw new Error("the file was cut off");
+  const isWhole = first.startsWith("; raftbank begin ") && await body.slice(-last.length).text() === last;
+  if (!isWhole) throw new Error("the file was cut off");
   return new File([body.slice(first.length, -last.length)], name);
 }
 
@@ -163,6 +164,15 @@ for (const link of document.links) {
 document.querySelector("form[action='/export']")?.addEventListener("submit", event => {
   const form = event.target;
   download(event, form, new URL(`${form.action}?${new URLSearchParams(new FormData(form))}`));
+});
+
+// After Back, a browser may restore a page as it was, with a button for something that has been done since.
+if (document.querySelector("main form[method=post]")) onpageshow = event => event.persisted && location.reload();
+
+// The response may never arrive.
+const unrecorded = document.getElementById("unrecorded");
+unrecorded?.previousElementSibling.addEventListener("submit", () => {
+  unrecorded.replaceChildren("Sent. If no result appears, reload this page to see the outcome.");
 });
 
 // Browsers offer the clipboard only on https pages and localhost. Elsewhere, the link's own menu copies it.

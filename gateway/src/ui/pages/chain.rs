@@ -130,6 +130,7 @@ async fn block(
     } else {
         Vec::new()
     };
+    let earlier = from.min(block.entries.len()).saturating_sub(ROWS_MAX);
     let page_from = |from: usize| format!("/block?height={height}&from={from}");
     let next_block = if client.status().await?.height > height {
         Some(client.block_prefix(height + 1).await?.header.hash())
@@ -169,7 +170,7 @@ async fn block(
             @if !rows.is_empty() { (activity::table(&visitor, &rows)) }
             @if rows.len() < block.entries.len() { div.row {
                 span.faint.grow { @if !rows.is_empty() { "Requests " (from + 1) "–" (from + rows.len()) } }
-                @if from > 0 { a href=(page_from(from.min(block.entries.len()).saturating_sub(ROWS_MAX))) { "Earlier requests" } }
+                @if from > 0 { a href=(page_from(earlier)) { "Earlier requests" } }
                 @if next < block.entries.len() { a href=(page_from(next)) { "More requests" } }
             } }
         }

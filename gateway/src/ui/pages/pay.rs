@@ -37,8 +37,9 @@ impl Action for Transfer {
     }
 
     fn summary(input: &Input) -> String {
-        let [amount, from, to] = ["amount", "from", "to"].map(|name| input.get(name));
-        format!("{} of {amount} from {from} to {to}", if is_hold(input) { "Hold" } else { "Transfer" })
+        let [amount, from, to, memo] = ["amount", "from", "to", "memo"].map(|name| input.get(name));
+        let kind = if is_hold(input) { "Hold" } else { "Transfer" };
+        format!("{kind} of {amount} from {from} to {to}{}{memo}", if memo.is_empty() { "" } else { ": " })
     }
 
     async fn load(visitor: &Visitor, _: &mut Input) -> Result<Self, Problem> {
@@ -67,8 +68,10 @@ impl Action for Transfer {
     }
 
     async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, input: &Input) -> Result<Write<'a>, Mistake> {
-        let [from, to] = ["from", "to"].map(|name| account(input.get(name)).map(String::from).in_field(name));
-        let (from, to, date, memo) = (from?, to?, input.date()?, input.get("memo").to_owned());
+        let from = account(input.get("from")).in_field("from")?.to_string();
+        let to = account(input.get("to")).in_field("to")?.to_string();
+        let date = input.date()?;
+        let memo = input.get("memo").to_owned();
         let amount = input.amount("amount").ok_or_else(|| Mistake::new("amount", "enter an amount"))?;
         let step = match input.get("how") {
             "" | "now" => NewStep::transfer(from, to, amount, None, memo),

@@ -90,9 +90,10 @@ pub fn links(visitor: &Visitor, parts: &Parts, problem: &Problem) -> Markup {
         "/block" if problem.status != 403 => ("All blocks", "/blocks".to_owned()),
         _ => ("Start page", home(&visitor.caller.token.rights).to_owned()),
     };
+    let previous = previous_page(&parts.headers).filter(|previous| parts.uri != **previous);
     html! {
         @if problem.may_pass() && parts.method == Method::GET { a.button href="" { "Try again" } }
-        @if let Some(previous) = previous_page(&parts.headers).filter(|previous| parts.uri != **previous) { a href=(previous) { "Go back" } }
+        @if let Some(previous) = previous { a href=(previous) { "Go back" } }
         a href=(to) { (label) }
     }
 }

@@ -53,8 +53,9 @@ fn frame(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Mark
     };
     let body = html! {
         (visitor.notice)
-        @if let Some(doubt) = &visitor.doubt { p #doubt .says.open role="status" {
-            "An earlier request may or may not have been executed. " a href=(doubt) { "Check it" } " before you repeat it."
+        @for doubt in &visitor.doubts { p.doubt.says.open role="status" {
+            "An earlier request may or may not have been executed. "
+            a href=(doubt) { "Check it" } " before you repeat it."
         } }
         (body)
     };

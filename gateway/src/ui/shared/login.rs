@@ -42,7 +42,8 @@ async fn form(State(app): State<Arc<App>>, Params(login): Params<Login>, parts: 
         && let Err(problem) = Caller::with_secret(&app, secret, peer(&parts)).await
         && problem.status == 401
     {
-        let ended = Problem { detail: format!("your session has ended: {}", problem.detail), ..problem };
+        let ended =
+            Problem::usage("unauthorized", "your session has ended, because its token has expired or was revoked");
         return (cookie(&app, &parts, ""), page(&login, Some(&ended))).into_response();
     }
     page(&login, None).into_response()
@@ -78,7 +79,9 @@ fn page(Login { to, unsent, .. }: &Login, problem: Option<&Problem>) -> Markup {
     let body = html! {
         @if let Some(problem) = problem { (problem_alert(problem)) }
         @if !unsent.is_empty() {
-            p.says.open role="status" { "You are logged out, so your last click was not executed. Log in to return to it." }
+            p.says.open role="status" {
+                "You are logged out, so your last click was not executed. Log in to return to it."
+            }
         }
         form.card.fields method="post" action="/login" {
             (hidden(&[("to", local_path(to)), (UNSENT, unsent)]))

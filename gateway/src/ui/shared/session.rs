@@ -31,6 +31,8 @@ pub const COOKIE_NAME: &str = "raftbank";
 pub const UNSENT: &str = "unsent";
 /// The query parameter with the id that a page confirms.
 pub const DONE: &str = "done";
+/// The same, if that request had been executed before the last click.
+pub const REPEATED: &str = "repeated";
 
 /// A logged-in user. As an extractor, it also waits until the node has every acknowledged write, or fails at once.
 pub struct Visitor {
@@ -42,8 +44,8 @@ pub struct Visitor {
     pub calendar: Calendar,
     /// What has become of the last click, for the top of the page.
     pub notice: Markup,
-    /// The URL of a form whose outcome is unknown.
-    pub doubt: Option<String>,
+    /// The URLs of the forms whose outcome is unknown.
+    pub doubts: Vec<String>,
     is_https: bool,
 }
 
@@ -54,9 +56,9 @@ pub struct LoggedIn(pub Visitor);
 pub struct Submitted<T>(pub Visitor, pub T);
 
 impl Visitor {
-    /// The `Set-Cookie` header for [`Visitor::doubt`].
-    pub fn doubt_cookie(&self, url: &str) -> String {
-        set_cookie(&doubt_cookie_name(&self.guard), url, self.is_https)
+    /// The `Set-Cookie` header that adds the form with this id to [`Visitor::doubts`], or with an empty URL removes it.
+    pub fn doubt_cookie(&self, id: &str, url: &str) -> String {
+        set_cookie(&(doubt_prefix(&self.guard) + &digest(id)), url, self.is_https)
     }
 }
 
@@ -84,17 +86,19 @@ impl FromRequestParts<Arc<App>> for LoggedIn {
             _ => problem.into_response(),
         })?;
         let guard = guard(secret);
-        let doubt = cookie(&parts.headers, &doubt_cookie_name(&guard)).map(|url| local_path(url).to_owned());
+        let prefix = doubt_prefix(&guard);
+        let doubts = cookies(&parts.headers).filter(|(name, _)| name.starts_with(&prefix));
+        let doubts = doubts.map(|(_, url)| local_path(url).to_owned()).collect();
         let is_https = is_https(app, parts);
-        let mut visitor = Visitor { caller, guard, calendar: app.calendar().await, notice: html! {}, doubt, is_https };
+        let mut visitor = Visitor { caller, guard, calendar: app.calendar().await, notice: html! {}, doubts, is_https };
         let query: BTreeMap<String, String> =
             parse(parts.uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
         if query.contains_key(UNSENT) {
             visitor.notice = html! { p #unsent .says.open role="status" {
                 "Your session had ended, so your last click was not executed."
             } };
-        } else if let Some(id) = query.get(DONE) {
-            visitor.notice = form::confirmation(&visitor, id).await.unwrap_or_default();
+        } else if let Some(id) = query.get(DONE).or(query.get(REPEATED)) {
+            visitor.notice = form::confirmation(&visitor, id, query.contains_key(REPEATED)).await.unwrap_or_default();
         }
         Ok(Self(visitor))
     }
@@ -130,19 +134,22 @@ fn guard(secret: &str) -> String {
 }
 
 /// It depends on the token, because a colleague may log in at the same browser.
-fn doubt_cookie_name(guard: &str) -> String {
-    format!("{COOKIE_NAME}-doubt-{}", &Hash::of(&[guard.as_bytes()]).to_string()[..8])
+fn doubt_prefix(guard: &str) -> String {
+    format!("{COOKIE_NAME}-doubt-{}-", digest(guard))
+}
+
+fn digest(text: &str) -> String {
+    Hash::of(&[text.as_bytes()]).to_string()[..8].to_owned()
 }
 
 /// The secret in the session cookie.
 pub fn secret(headers: &HeaderMap) -> Option<&str> {
-    cookie(headers, COOKIE_NAME)
+    cookies(headers).find(|(name, _)| *name == COOKIE_NAME).map(|(_, value)| value)
 }
 
-fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
+fn cookies(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(';'));
-    let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
-    pairs.find(|(name, value)| *name == wanted && !value.is_empty()).map(|(_, value)| value)
+    cookies.filter_map(|cookie| cookie.trim().split_once('=')).filter(|(_, value)| !value.is_empty())
 }
 
 /// A `Set-Cookie` header. An empty value removes the cookie.
@@ -175,7 +182,7 @@ pub fn previous_page(headers: &HeaderMap) -> Option<String> {
 fn without_notices(uri: &Uri) -> String {
     let pairs: Vec<(String, String)> = parse(uri.query().unwrap_or_default().as_bytes()).unwrap_or_default();
     let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    url(local_path(uri.path()), &pairs.filter(|(name, _)| ![DONE, UNSENT].contains(name)).collect::<Vec<_>>())
+    url(local_path(uri.path()), &pairs.filter(|(name, _)| ![DONE, REPEATED, UNSENT].contains(name)).collect::<Vec<_>>())
 }
 
 /// A form cannot be posted again after the login, so the visitor returns to its page.

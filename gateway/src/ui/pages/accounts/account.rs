@@ -31,7 +31,10 @@ pub async fn show(visitor: Visitor, Params(params): Params<StatementParams>) -> 
         }
         section.card {
             div.row {
-                p.big { (balance(asset, now.state.balance)) @if is_closed { " " (badge("plain", "Closed")) @if is_frozen { " " (badge("bad", "Frozen")) } } }
+                p.big {
+                    (balance(asset, now.state.balance))
+                    @if is_closed { " " (badge("plain", "Closed")) @if is_frozen { " " (badge("bad", "Frozen")) } }
+                }
                 @if visitor.caller.token.rights.pays_from(&account) && !is_frozen && !is_closed {
                     a.button href=(url("/pay", &[("from", account.as_str())])) { "New transfer" }
                 }

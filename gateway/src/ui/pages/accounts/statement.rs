@@ -130,7 +130,9 @@ pub async fn sections(visitor: &Visitor, account: &Account, params: &StatementPa
         section.card #statement {
             (navigation.heading(today))
             (params.form(Some([&navigation.from, &navigation.to]), None))
-            @if end != range.last { p.faint { "This statement ends today, on " time { (end) } ", without future-dated payments." } }
+            @if end != range.last {
+                p.faint { "This statement ends today, on " time { (end) } ", without future-dated payments." }
+            }
             (figures(&header))
             @if let Some(chart) = chart { (chart) }
             @if header.turnover.lines == 0 { p.faint { "No activity in this range." } } @else {

@@ -64,7 +64,7 @@ async fn change(
     Submitted(visitor, change): Submitted<FaultForm>,
 ) -> Result<Redirect, Problem> {
     visitor.caller.need(Role::Operate)?;
-    let disabled = |why: &str| Err(Problem::new(StatusCode::FORBIDDEN, "no_switchboard", why).into());
+    let disabled = |why: &str| Err(Problem::new(StatusCode::FORBIDDEN, "no_switchboard", why));
     if !app.config.page.switchboard {
         return disabled("fault controls are for development clusters and are disabled: page.switchboard is false");
     }

@@ -123,15 +123,18 @@ fn members(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
                     @if sees_all { th.wide { "Head" } }
                 } }
                 @for member in &snapshot.members { tbody {
+                    @let source = html! { span.faint { (member.source()) } };
                     tr {
                         th scope="row" { (member.id) }
-                        td { (member.role) @if let Some(why) = member.trouble() { ", " (why) } span.faint { (member.source()) } }
+                        td { (member.role) @if let Some(why) = member.trouble() { ", " (why) } @if !has_controls { (source) } }
                         td.number { (known(member.term)) }
                         td.number { (known(member.height)) }
                         @if sees_all { td.wide { @if let Some(head) = member.head { (short_hash(Hash(head), 6)) } } }
                     }
                     @if has_controls { tr.controls {
-                        td colspan="4" { div.row { (fault_controls::node_buttons(app, visitor, snapshot, member)) } }
+                        td colspan="4" { div.row {
+                            (fault_controls::node_buttons(app, visitor, snapshot, member)) (source)
+                        } }
                     } }
                 } }
             } }

@@ -92,7 +92,9 @@ impl Subject {
             @if let Some(by) = &asked.by { dt { "Requested by" } dd { (by) } }
             dt { "Requested" } dd { (time(visitor, asked_ms)) }
             dt { "Expires" } dd { (time(visitor, pending.expires_ms)) }
-            @if pending.posted > 0 { dt { "Captured before" } dd { (balance(pending.amount.asset, pending.posted.into())) } }
+            @if pending.posted > 0 {
+                dt { "Captured before" } dd { (balance(pending.amount.asset, pending.posted.into())) }
+            }
             (rest)
             (metadata(&asked.metadata))
         };

@@ -97,7 +97,9 @@ impl Action for Period {
         };
         (review.title, review.label) = (title, title);
         review.effect = html! {
-            @if review.warnings.is_empty() { p { "Payments dated " (input.get("day")) " " (which) " will be " (effect) "." } }
+            @if review.warnings.is_empty() {
+                p { "Payments dated " (input.get("day")) " " (which) " will be " (effect) "." }
+            }
             p.faint { "The ledger records this under your token's name." }
         };
     }

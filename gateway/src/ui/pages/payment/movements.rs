@@ -121,9 +121,11 @@ impl Movements<'_> {
             (parties(self.visitor, &line.from, &line.to))
             @if !line.memo.is_empty() { span.faint { (text(line.memo)) } }
         };
+        let has_changed =
+            |hold: &Pending| hold.amount != line.amount || ![0, line.amount.amount.get()].contains(&hold.posted);
         let amount = html! {
             (money(line.amount))
-            @if placed.is_some_and(|(_, hold)| hold.amount != line.amount) { span.faint { "held at first" } }
+            @if placed.is_some_and(|(_, hold)| has_changed(hold)) { span.faint { "held at first" } }
             @if line.kind == LineKind::Adjust && self.moved.entry.outcome == Outcome::Committed { span.faint { "held afterwards" } }
             @if let Some(part) = refunded { span.faint { (balance(part.amount.asset, part.refunded.into())) " refunded" } }
         };

@@ -144,7 +144,8 @@ impl RefundForm<'_> {
                 @if step.payers.len() > 1 { p.faint { "This payment was drawn from several accounts. The last account \
                     is refunded first." } }
                 @if let Some(hold) = &step.later_capture_of { p.faint {
-                    "A later request captured this from hold " (request(hold.as_str())) ". "
+                    "A later request captured this from hold " (request(hold.as_str()))
+                    ". This field does not refund what that request paid along with it. "
                     a href=(url("/refund", &[("payment", hold.as_str())])) { "Refund that capture instead" }
                 } }
             } }

@@ -20,7 +20,7 @@ use crate::problem::Problem;
 use crate::ui::shared::activity::parties;
 use crate::ui::shared::amounts::balance;
 use crate::ui::shared::field::Mistake;
-use crate::ui::shared::form::{Action, Input, Review, SEEN};
+use crate::ui::shared::form::{Action, Input, REVIEWED, Review, SEEN};
 use crate::ui::shared::hold_history::HoldHistory;
 use crate::ui::shared::layout::{request, text, url};
 use crate::ui::shared::session::Visitor;
@@ -50,7 +50,9 @@ impl Action for Refund {
     }
 
     fn summary(input: &Input) -> String {
-        format!("Refund of {}", input.get("payment"))
+        let amounts: Vec<_> = input.get(REVIEWED).split(',').filter_map(|pair| Some(pair.split_once(':')?.1)).collect();
+        let amounts = if amounts.is_empty() { "all".to_owned() } else { amounts.join(" and ") };
+        format!("Refund of {amounts} from payment {}", input.get("payment"))
     }
 
     async fn load(visitor: &Visitor, input: &mut Input) -> Result<Self, Problem> {

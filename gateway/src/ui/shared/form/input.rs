@@ -23,6 +23,8 @@ pub const SENT: &str = "sent";
 pub struct Input {
     /// The id of its request.
     pub id: String,
+    /// The id that it came with, which the ledger may have refused.
+    pub(super) first_id: String,
     pub mistake: Option<Mistake>,
     /// The form's [path](super::Action::PATH).
     path: &'static str,
@@ -32,7 +34,8 @@ pub struct Input {
 impl Input {
     pub(super) fn new(path: &'static str, mut fields: BTreeMap<String, String>) -> Self {
         fields.retain(|name, _| !["guard", "unsent"].contains(&name.as_str()));
-        Self { id: fields.remove("id").unwrap_or_default(), mistake: None, path, fields }
+        let id = fields.remove("id").unwrap_or_default();
+        Self { first_id: id.clone(), id, mistake: None, path, fields }
     }
 
     /// A field's value. Empty if it is absent.
@@ -40,7 +43,7 @@ impl Input {
         self.fields.get(name).map_or("", |value| value.trim())
     }
 
-    /// An empty value removes the field.
+    /// An empty value removes the field from URLs and forms.
     pub fn set(&mut self, name: &str, value: &str) {
         self.fields.insert(name.to_owned(), value.to_owned());
     }

@@ -31,8 +31,8 @@ use super::error_page;
 use super::field::Mistake;
 use super::layout::{guard, hidden, page, url, with_pair};
 use super::quorum;
-use super::session::{DONE, LoggedIn, Submitted, Visitor, is_from_another_site};
-use crate::api::write::Write;
+use super::session::{DONE, LoggedIn, REPEATED, Submitted, Visitor, is_from_another_site};
+use crate::api::write::{Done, Write};
 use crate::app::App;
 use crate::problem::Problem;
 
@@ -143,7 +143,7 @@ async fn open<A: Action>(app: Arc<App>, mut parts: Parts, step: Step) -> Result<
     if let Some((_, query)) = doubt.as_ref().and_then(|url| url.split_once('?')) {
         input = parse(query);
     }
-    let shown = show::<A>(&app, &visitor, &mut input, step).await;
+    let shown = show::<A>(&app, &mut visitor, &mut input, step).await;
     Ok(finish::<A>(&visitor, &input, doubt.is_some(), shown))
 }
 
@@ -168,7 +168,7 @@ async fn submit<A: Action>(
         Err(mistake) if mistake.problem.status == 401 => return mistake.problem.into_response(),
         Err(mistake) => {
             input.mistake = Some(mistake);
-            show::<A>(&app, &visitor, &mut input, Step::Edit).await
+            show::<A>(&app, &mut visitor, &mut input, Step::Edit).await
         }
     };
     finish::<A>(&visitor, &input, was_in_doubt, shown)
@@ -187,12 +187,12 @@ async fn send<A: Action>(app: &App, visitor: &Visitor, input: &mut Input) -> Res
         }
     }
     let sent = async { Ok(action.write(visitor, id, input).await?.send().await?) };
-    sent.await.map_err(|mistake| blamed(&action, input, mistake))?;
-    Ok(with_pair(&A::result(input), DONE, &input.id))
+    let Done(written) = sent.await.map_err(|mistake| blamed(&action, input, mistake))?;
+    Ok(with_pair(&A::result(input), if written.duplicate { REPEATED } else { DONE }, &input.id))
 }
 
 /// Draws a step, or else what has become of the form.
-async fn show<A: Action>(app: &App, visitor: &Visitor, input: &mut Input, step: Step) -> Result<Response, Problem> {
+async fn show<A: Action>(app: &App, visitor: &mut Visitor, input: &mut Input, step: Step) -> Result<Response, Problem> {
     let first = request_id(&input.id)?;
     let quorum = quorum::catch_up(app).await;
     let is_reused = input.mistake.as_ref().is_some_and(|mistake| mistake.problem.code == codes::ID_REUSED);
@@ -206,8 +206,11 @@ async fn show<A: Action>(app: &App, visitor: &Visitor, input: &mut Input, step: 
         input.set(SENT, "");
     }
     if let Ok(FormId { done: Some(found), .. }) = &resolved {
+        // That one click was not executed is misleading, if another was.
+        visitor.notice = html! {};
         return outcome::already_done::<A>(visitor, input, found, is_reused).await;
     }
+    let visitor = &*visitor;
     let FormId { id, .. } = quorum.and(resolved)?;
     // Somebody else has taken the id.
     let id = if is_reused && id == first { derived_id(visitor, &id)? } else { id };

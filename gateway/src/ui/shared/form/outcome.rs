@@ -7,7 +7,7 @@ use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use raftbank_client::Found;
-use raftbank_client::ledger::{Outcome, RequestId};
+use raftbank_client::ledger::{Operation, Outcome, RequestId};
 use tokio::time::timeout;
 
 use super::input::SENT;
@@ -20,15 +20,20 @@ use crate::ui::shared::session::Visitor;
 
 /// The name of the button that gives up a form in doubt.
 pub const DISMISS: &str = "dismiss";
+/// The most bytes of URLs in cookies. Proxies refuse a request with much more.
+const DOUBTS_BYTES_MAX: usize = 4_000;
 
 /// The banner on a form's result. Anyone can write `id` into a link, so the ledger must confirm it.
-pub async fn confirmation(visitor: &Visitor, id: &str) -> Option<Markup> {
+pub async fn confirmation(visitor: &Visitor, id: &str, is_repeated: bool) -> Option<Markup> {
     let found = timeout(PATIENCE, visitor.caller.look_up(&RequestId::parse(id).ok()?)).await.ok()?.ok()?;
     let operation = &found.entry.request.operation;
+    let is_period = matches!(operation, Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. });
     (visitor.caller.wrote(&found) && found.entry.outcome == Outcome::Committed).then(|| {
-        html! { p #done .says.good role="status" {
-            strong { "Done: " } (kind(operation)) @if !operation.has_steps() { " " (subject(visitor, &found.entry)) }
-            " was recorded as " (request(id)) "."
+        html! { p #done .says.(if is_repeated { "open" } else { "good" }) role="status" {
+            strong { @if is_repeated { "Already done: " } @else { "Done: " } } (kind(operation))
+            @if is_period || operation.managed_account().is_some() { " " (subject(visitor, &found.entry)) }
+            " was recorded as " (request(id)) " at " (time(visitor, found.block.header.time_ms)) "."
+            @if is_repeated { " Sending that form again has changed nothing." }
         } }
     })
 }
@@ -87,15 +92,16 @@ pub fn in_doubt<A: Action>(visitor: &Visitor, input: &Input, has_quorum: bool) -
 /// Returns the URL of this form if it is in doubt. Its own pages then need no reminder.
 pub fn take_doubt(visitor: &mut Visitor, input: &Input) -> Option<String> {
     let start = input.review_url().split('&').next().map(|start| format!("{start}&"))?;
-    visitor.doubt.take_if(|url| url.starts_with(&start))
+    let at = visitor.doubts.iter().position(|url| url.starts_with(&start))?;
+    Some(visitor.doubts.remove(at))
 }
 
 /// Sets the cookie of a form in doubt, and removes it once that form is settled.
 pub fn with_doubt(visitor: &Visitor, input: &Input, was_in_doubt: bool, response: Response) -> Response {
-    let url = match input.get(SENT) {
-        "" if !was_in_doubt => return response,
-        "" => String::new(),
-        _ => input.review_url(),
-    };
-    ([(SET_COOKIE, visitor.doubt_cookie(&url))], response).into_response()
+    let url = if input.get(SENT).is_empty() { String::new() } else { input.review_url() };
+    let bytes: usize = visitor.doubts.iter().chain([&url]).map(String::len).sum();
+    if url.is_empty() && !was_in_doubt || bytes > DOUBTS_BYTES_MAX {
+        return response;
+    }
+    ([(SET_COOKIE, visitor.doubt_cookie(&input.first_id, &url))], response).into_response()
 }

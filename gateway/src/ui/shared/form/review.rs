@@ -93,7 +93,7 @@ impl Review {
                 }
                 @if !balances.is_empty() { (balances_after(visitor, balances, pays)) }
                 (confirmation)
-                p.faint { "Nothing has been recorded yet." }
+                p.faint #unrecorded role="status" { "Nothing is recorded until you confirm." }
             }
         }
     }
