@@ -90,14 +90,14 @@ impl Node {
     }
 
     pub(crate) fn expected_clock_ms(&self) -> u64 {
-        self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx)
+        let expected_ms = self.peers.expected_block_time_ms(self.leadership.leader(), &self.cx);
+        // A node that reaches no quorum has only its own clock. That will do for a read, but must date no payment.
+        if expected_ms == 0 { self.cx.wall_ms() } else { expected_ms }
     }
 
     /// Ledger time never goes back, so it stands still in the future after a quorum's clocks have run ahead. The clocks
     /// then know the present better, unless they show a time before the ledger began.
     fn present_ms(&self, clock_ms: u64) -> u64 {
-        // A node that reaches no quorum has only its own clock.
-        let clock_ms = if clock_ms == 0 { self.cx.wall_ms() } else { clock_ms };
         let ledger_ms = self.chain.newest_time_ms();
         let believed = self.chain.state().genesis_ms()..ledger_ms.saturating_sub(FAR_AHEAD_MS);
         if believed.contains(&clock_ms) { clock_ms } else { clock_ms.max(ledger_ms) }

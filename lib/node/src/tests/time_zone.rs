@@ -151,6 +151,16 @@ fn payment_gets_the_true_day_after_all_clocks_have_run_ahead() {
 }
 
 #[test]
+fn leader_that_knows_no_quorum_of_clocks_does_not_date_by_its_own() {
+    let (mut cluster, _) = later_by(0);
+    set_zone(&mut cluster, 0);
+    let leader = cluster.leader();
+    cluster.skew_ms[leader] += 30 * 24 * HOUR_MS;
+    cluster.run_ms(500);
+    assert_eq!(cluster.node(leader).default_date(0), Some(day(14)));
+}
+
+#[test]
 fn clocks_that_show_a_time_before_the_genesis_date_no_payment() {
     let (mut cluster, at) = later_by(0);
     assert_eq!(pay(&mut cluster, at, "before", None), "new");
