@@ -23,7 +23,7 @@ use crate::link::{Link, request_line};
 use crate::problem::Problem;
 use crate::ui::shared::document::{download, refresh};
 use crate::ui::shared::error_page::Params;
-use crate::ui::shared::field::{Field, InField, Kind, Mistake};
+use crate::ui::shared::field::{Field, Kind, Mistake};
 use crate::ui::shared::layout::{hidden, page, request, url};
 use crate::ui::shared::session::Visitor;
 
@@ -130,16 +130,22 @@ async fn proof(
         let height = (!at.is_empty()).then(|| proof_height(at)).transpose()?;
         balance_proof(&app, &visitor.caller, account, height, witnessed).await
     };
-    match proven.await.in_field("at") {
+    let is_about_height = |problem: &Problem| {
+        !at.is_empty()
+            && matches!(problem.status, 400 | 404 | 422)
+            && ![codes::BAD_NAME, codes::UNKNOWN_ACCOUNT].contains(&&*problem.code)
+    };
+    match proven.await {
         Ok(body) if file == "proof" => Ok(download(&format!("balance-{account}-{}.txt", body.height), body.proof)),
         Ok(body) => Ok(redirect(&Link::of_proof(&body.proof).path)),
-        Err(mistake) if !mistake.field.is_empty() && !at.is_empty() && mistake.problem.code != codes::NOT_WITNESSED => {
+        Err(problem) if is_about_height(&problem) => {
+            let mistake = Mistake { field: "at".to_owned(), ..problem.into() };
             let form = balance_section(account, at, Some(&mistake));
             Ok((mistake.problem.code(), page(&visitor, "/accounts", account, &form)).into_response())
         }
-        Err(Mistake { problem, .. }) => {
+        Err(problem) => {
             let again = url("/proof", &[("account", account), ("at", at), ("file", &file)]);
-            failure(&visitor, *problem, "balance proof", &again)
+            failure(&visitor, problem, "balance proof", &again)
         }
     }
 }

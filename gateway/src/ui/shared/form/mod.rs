@@ -114,13 +114,13 @@ pub fn button<A: Action>(visitor: &Visitor, fields: &[(&str, &str)], button: &Ma
 
 /// The default of [`Action::blame`].
 pub fn blame(input: &Input, problem: Problem) -> Mistake {
-    let pairs = input.pairs();
-    let of_account = pairs.iter().find(|(_, value)| problem.account.as_deref() == Some(value.trim()));
+    let of_account =
+        ["from", "to", "account"].into_iter().find(|name| problem.account.as_deref() == Some(input.get(name)));
     let field = match problem.code.as_str() {
         "bad_amount" | codes::INSUFFICIENT_FUNDS | codes::EXCEEDS_ORIGINAL | codes::EXCEEDS_PENDING => "amount",
         "bad_date" | codes::DATE_AHEAD | codes::PERIOD_CLOSED => "date",
         codes::ACCOUNT_EXISTS => "account",
-        _ => of_account.map_or("", |(name, _)| name),
+        _ => of_account.unwrap_or_default(),
     };
     Mistake { field: field.to_owned(), ..problem.into() }
 }
