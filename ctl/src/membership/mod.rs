@@ -223,10 +223,6 @@ fn explain(error: ApiError, change: &MemberChange) -> Failure {
     let is_rekey = matches!(change, MemberChange::Rekey { .. });
     let is_promotion = matches!(change, MemberChange::Promote { .. });
     match error.code.as_str() {
-        "bad_request" if is_promotion => {
-            let message = "nothing was changed: this node or the leader is too old to promote a learner";
-            Failure::usage(&error.code, message).hint("upgrade both; bankctl upgrade lists the versions")
-        }
         "not_caught_up" if error.kind == FailKind::Refused => {
             let failure = Failure::new(FailKind::NotExecuted, &error.code, error.message);
             failure.hint("check it with bankctl status, and rerun this command")

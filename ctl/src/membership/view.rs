@@ -2,7 +2,7 @@
 //!
 //! It is the leader's. The local node may lag, or be cut off from a member that the cluster still relies on.
 
-use raftbank_api::{ApiError, StatusReply, UNSUPPORTED, codes};
+use raftbank_api::{ApiError, StatusReply, codes};
 use raftbank_client::NodeClient;
 use raftbank_frontend::members::{check_members, leader_report};
 use raftbank_frontend::replacement::{Seat, seats};
@@ -10,14 +10,10 @@ use raftbank_ledger::NodeName;
 
 use crate::failure::Failure;
 
-/// Returns the leader's status, once the local node has caught up. Up to 0.5.0, a node can neither request nor serve
-/// it, and the local status stands in: its member list is then current too, but not who is reachable.
+/// Returns the leader's status, once the local node has caught up.
 pub async fn leader_status(node: &NodeClient) -> Result<StatusReply, Failure> {
     node.caught_up_height().await.map_err(without_leader)?;
-    match node.leader_status().await {
-        Err(error) if error.code == UNSUPPORTED => Ok(node.status().await?),
-        status => status.map_err(without_leader),
-    }
+    node.leader_status().await.map_err(without_leader)
 }
 
 /// Returns the members in the leader's status, after the leader has probed which of them work.
@@ -42,9 +38,5 @@ pub fn removed_first(status: &StatusReply, old: &NodeName) -> String {
     let is_reachable = status.members.iter().any(|member| member.id == old.as_str() && member.reachable);
     let state =
         if is_reachable { "does not keep up with the leader or is out of disk space" } else { "is unreachable" };
-    let text = format!("{old} {state}, so it was removed first");
-    if status.leader.as_ref() == Some(&status.node) {
-        return text;
-    }
-    format!("{text}. That is the view of {}, because it or the leader is older than 0.6.0", status.node)
+    format!("{old} {state}, so it was removed first")
 }

@@ -98,7 +98,7 @@ async fn show(caller: &Caller, details: RequestDetails) -> Result<(Shown, Progre
 /// from it. `freshness` is as in [`shown`].
 ///
 /// # Errors
-/// As [`found`], or no node is of 0.6.0.
+/// As [`found`].
 pub async fn payment(caller: &Caller, id: &str, freshness: Option<&ReadFreshness>) -> Result<PaymentDetails, Problem> {
     let id = request_id(id)?;
     let client = caller.client();

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raftbank_client::api::{FailKind, UNSUPPORTED};
+use raftbank_client::api::FailKind;
 use raftbank_client::ledger::{Hash, LEVEL_SETTINGS};
 use raftbank_client::{ApiError, NodeClient};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -157,12 +157,9 @@ impl Follower {
 
     /// Returns the version of the node's settings, if it is current.
     async fn poll(&self, node: &NodeClient) -> Result<Option<u64>, ApiError> {
-        let (version, is_current) = match node.settings_version().await {
-            Ok(reply) => (reply.version, reply.is_current || reply.level < LEVEL_SETTINGS),
-            // No cluster with such a member has settings.
-            Err(error) if error.code == UNSUPPORTED => (0, true),
-            Err(error) => return Err(error),
-        };
+        let reply = node.settings_version().await?;
+        let version = reply.version;
+        let is_current = reply.is_current || reply.level < LEVEL_SETTINGS;
         if !is_current {
             // A forked node may have the highest version, and yet lack the ledger's revocations.
             node.check_serving().await?;
@@ -186,10 +183,7 @@ impl Follower {
         if !is_behind() {
             return Ok(());
         }
-        let settings = match node.within(READ_TIMEOUT).settings().await {
-            Err(error) if error.code == UNSUPPORTED => Default::default(),
-            settings => settings?,
-        };
+        let settings = node.within(READ_TIMEOUT).settings().await?;
         // After a failover, they may come from a node that lags.
         if self.progress().version >= Some(settings.version) {
             return Ok(());

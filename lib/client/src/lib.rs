@@ -28,7 +28,6 @@
 
 mod cluster;
 mod input;
-mod legacy;
 mod output;
 mod read;
 mod transport;

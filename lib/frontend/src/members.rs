@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use raftbank_client::api::consensus::{ConsensusReply, LogRecord, Standing};
 use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth};
-use raftbank_client::api::{
-    FailKind, MemberPart, MemberStatus, NodeReply, NodeRequest, NodeRole, StatusReply, UNSUPPORTED,
-};
+use raftbank_client::api::{FailKind, MemberPart, MemberStatus, NodeReply, NodeRequest, NodeRole, StatusReply};
 use raftbank_client::{ApiError, NodeClient};
 
 use crate::words::ago;
@@ -24,7 +22,7 @@ pub const DEPOSED: &str = "deposed";
 /// A check of the members must outlast the wait for a hung disk.
 const CHECK_TIMEOUT_MIN: Duration = Duration::from_millis(2 * LAG_MS_MAX);
 
-/// What one node says. A node before 0.7.0 gives only its status.
+/// What one node says.
 #[derive(Clone, Debug)]
 pub struct NodeView {
     /// Its status.
@@ -35,7 +33,7 @@ pub struct NodeView {
     pub vote: Option<String>,
     /// Its newest records, oldest first, if they were asked for.
     pub log: Option<Vec<LogRecord>>,
-    /// Its leader's decision on which members work. Both must run 0.9.0 or later.
+    /// Its leader's decision on which members work.
     pub report: Option<LeaderReport>,
     peers: Vec<(String, Standing, u64)>,
     forked: Vec<String>,
@@ -55,12 +53,10 @@ impl NodeView {
     /// # Errors
     /// It does not respond.
     pub async fn read(node: &NodeClient, with_log: bool) -> Result<Self, ApiError> {
-        match node.ask(NodeRequest::Consensus { with_log }).await {
-            Ok(NodeReply::Consensus(reply)) => Ok(Self::new(*reply, leader_report(node).await?)),
-            Ok(_) => Err(mismatch()),
-            Err(error) if error.code == UNSUPPORTED => node.status().await.map(Self::from),
-            Err(error) => Err(error),
-        }
+        let NodeReply::Consensus(reply) = node.ask(NodeRequest::Consensus { with_log }).await? else {
+            return Err(mismatch());
+        };
+        Ok(Self::new(*reply, leader_report(node).await?))
     }
 
     /// This node's row for a member.
@@ -126,12 +122,8 @@ pub async fn check_members(node: &NodeClient) -> Result<Option<LeaderReport>, Ap
 }
 
 async fn ask_for_report(node: &NodeClient, request: NodeRequest) -> Result<Option<LeaderReport>, ApiError> {
-    match node.ask(request).await {
-        Ok(NodeReply::LeaderReport(report)) => Ok(report.map(|report| *report)),
-        Ok(_) => Err(mismatch()),
-        Err(error) if error.code == UNSUPPORTED => Ok(None),
-        Err(error) => Err(error),
-    }
+    let NodeReply::LeaderReport(report) = node.ask(request).await? else { return Err(mismatch()) };
+    Ok(report.map(|report| *report))
 }
 
 fn mismatch() -> ApiError {

@@ -61,9 +61,7 @@ pub use self::headline::{
 };
 pub use self::height_check::{check_height, mistaken_height};
 pub use self::holds::expired;
-pub use self::lifecycle::{
-    HOLD_CHANGES_MAX, RefundList, RefundablePart, refund_balances, refundable_parts, refunded_amount,
-};
+pub use self::lifecycle::{HOLD_CHANGES_MAX, RefundablePart, refund_balances, refundable_parts, refunded_amount};
 pub use self::lookup::{DetailIds, unknown_request};
 pub use self::matching::{Matcher, indexed_pairs, line_has_metadata, matches_search};
 pub use self::payment::{Part, Payment, Search, payments_of};

@@ -123,7 +123,5 @@ async fn receipts_download_their_block_once_and_the_public_keys_cost_nothing() {
     let body = get(&api.token, "/v1/requests/legs/receipt?account=a0").0;
     let fragment = body["link"].as_str().unwrap().strip_prefix("/check#receipt=raftbank+receipt+v2%0A").unwrap();
     assert!(!fragment.contains(['&', ' ', '\n']), "{body}");
-
-    tap.fail(&["BlockPrefix"], &ApiError::unsupported("0.5.0"));
     assert!(get(&api.token, "/v1/accounts/a0/proof").1.contains(&"BlockPrefix".to_owned()));
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_api::{FailKind, UNSUPPORTED, WriteOutcome};
+use raftbank_api::{FailKind, WriteOutcome};
 use raftbank_client::request;
 use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Operation, Request};
 
@@ -134,9 +134,7 @@ async fn preview(context: &Context, priced: &Priced, rows: &[(Row, Money)], whol
             }
             WriteOutcome::Committed => return Ok(()),
         },
-        Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
-            refused(&error.code, &error.message)
-        }
+        Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) => refused(&error.code, &error.message),
         // The preview is about the file, so it also works where the node cannot try the request.
         Err(error) => format!("its id and the balances were not checked: {}", error.message),
     };

@@ -3,9 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{
-    ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, UNSUPPORTED, codes,
-};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, codes};
 use raftbank_frontend::words::counted;
 
 use super::QUERY_TIMEOUT;
@@ -55,7 +53,6 @@ async fn deliver(context: &Context, request: &RelayRequest) -> Result<(Via, Rela
         return Ok(send(Via::Socket).await?);
     }
     let of_node = match send(Via::Node).await {
-        Err(error) if error.code == UNSUPPORTED => old_node(context).await,
         Err(error) if matches!(error.kind, FailKind::NotExecuted | FailKind::Refused) => error,
         settled => return Ok(settled?),
     };
@@ -66,7 +63,7 @@ async fn deliver(context: &Context, request: &RelayRequest) -> Result<(Via, Rela
 /// The failure of a command that neither way has accepted.
 fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failure {
     if !has_relay {
-        // As in 0.4.0, a user for whom there is no way to a relay gets `unreachable`.
+        // A user for whom there is no way to a relay gets `unreachable`.
         if of_node.code == codes::NOT_PERMITTED {
             return Failure::new(of_socket.kind, &of_socket.code, of_node.message);
         }
@@ -76,15 +73,6 @@ fn undelivered(of_socket: ApiError, of_node: ApiError, has_relay: bool) -> Failu
         return ApiError { message: format!("{}; {}", of_socket.message, of_node.message), ..of_socket }.into();
     }
     of_socket.into()
-}
-
-async fn old_node(context: &Context) -> ApiError {
-    let relays = match context.node.status().await {
-        Ok(status) => status.relays.into_iter().map(|relay| relay.address).collect::<Vec<_>>().join(", "),
-        Err(error) => return error,
-    };
-    let message = format!("the node is too old to pass this on; run the command on the machine of a relay: {relays}");
-    ApiError::new(FailKind::NotExecuted, "unreachable", message)
 }
 
 impl Via {

@@ -57,12 +57,12 @@ impl NodeClient {
     /// The contents of the node's data directory, and its last scrub.
     ///
     /// # Errors
-    /// As [`Client::ask`](crate::Client::ask); `unsupported` from a node of level 1.
+    /// As [`Client::ask`](crate::Client::ask).
     pub async fn storage(&self) -> Result<StorageReply, ApiError> {
         answer!(self.ask(NodeRequest::Storage).await?, NodeReply::Storage(storage) => storage)
     }
 
-    /// The figures that [`NodeClient::storage`] lacks. `unsupported` from a node before 0.8.0.
+    /// The figures that [`NodeClient::storage`] lacks.
     #[doc(hidden)]
     pub async fn maintenance(&self) -> Result<raftbank_api::MaintenanceReply, ApiError> {
         answer!(self.ask(NodeRequest::Maintenance).await?, NodeReply::Maintenance(reply) => reply)
@@ -79,7 +79,7 @@ impl NodeClient {
     /// The last verification of a backup that was recorded at this node.
     ///
     /// # Errors
-    /// As [`Client::ask`](crate::Client::ask); `unsupported` from a node before 0.4.0.
+    /// As [`Client::ask`](crate::Client::ask).
     pub async fn backup_verification(&self) -> Result<Option<BackupVerification>, ApiError> {
         answer!(self.ask(NodeRequest::BackupVerification).await?, NodeReply::BackupVerification(last) => last)
     }
@@ -117,14 +117,14 @@ impl NodeClient {
         Err(bad_block(format!("requested block {height}, but the node sent block {}", block.header.height)))
     }
 
-    /// The leader's status, once a quorum has confirmed its leadership. `unsupported` if it or this node is of 0.5.0.
+    /// The leader's status, once a quorum has confirmed its leadership.
     pub async fn leader_status(&self) -> Result<StatusReply, ApiError> {
         answer!(self.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await?, NodeReply::Status(status) => status)
     }
 
     /// A block without its entries.
     pub async fn block_prefix(&self, height: u64) -> Result<Block, ApiError> {
-        let reply = self.ask_or_stand_in(NodeRequest::BlockPrefix { height }).await?;
+        let reply = self.ask(NodeRequest::BlockPrefix { height }).await?;
         Block::decode_prefix(&answer!(reply, NodeReply::Block { bytes } => bytes)?).map_err(damaged)
     }
 

@@ -10,7 +10,7 @@ impl NodeClient {
     /// The version of the settings in this node's state, without their rows.
     ///
     /// # Errors
-    /// As [`Client::ask`](crate::Client::ask); `unsupported` from a node before 0.6.0.
+    /// As [`Client::ask`](crate::Client::ask).
     pub async fn settings_version(&self) -> Result<SettingsReply, ApiError> {
         self.settings_page(None).await
     }
@@ -36,7 +36,7 @@ impl NodeClient {
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
     pub async fn calendar(&self) -> Result<Calendar, ApiError> {
-        let reply = self.ask_or_stand_in(NodeRequest::Calendar).await?;
+        let reply = self.ask(NodeRequest::Calendar).await?;
         Calendar::decode(&answer!(reply, NodeReply::Calendar(calendar) => calendar)?)
     }
 

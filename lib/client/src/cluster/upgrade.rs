@@ -10,7 +10,7 @@ impl NodeClient {
     /// The chain's feature level and what each member supports, as this node sees them.
     ///
     /// # Errors
-    /// As [`Client::ask`](crate::Client::ask); `unsupported` from a node of level 1.
+    /// As [`Client::ask`](crate::Client::ask).
     pub async fn upgrade(&self) -> Result<UpgradeReply, ApiError> {
         answer!(self.ask(NodeRequest::Upgrade).await?, NodeReply::Upgrade(upgrade) => upgrade)
     }

@@ -27,7 +27,7 @@ impl NodeClient {
     pub async fn account_details(&self, account: &Account, local: bool) -> Result<AccountDetails, ApiError> {
         let request = NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 };
         let AccountReply { balance, is_frozen, metadata } =
-            answer!(self.ask_or_stand_in(request).await?, NodeReply::Account(account) => account)?;
+            answer!(self.ask(request).await?, NodeReply::Account(account) => account)?;
         Ok(AccountDetails { balance: account_now(balance)?, is_frozen, metadata: Metadata::merged(metadata) })
     }
 
@@ -69,7 +69,7 @@ impl NodeClient {
     }
 
     async fn read_metadata(&self, account: &Account, local: bool) -> Result<Metadata, ApiError> {
-        match self.ask_or_stand_in(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
+        match self.ask(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
             Err(error) if error.code == codes::UNKNOWN_ACCOUNT => Ok(Metadata::default()),
             reply => answer!(reply?, NodeReply::Account(account) => Metadata::merged(account.metadata)),
         }

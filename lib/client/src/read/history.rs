@@ -1,11 +1,11 @@
 //! A page of an account's history, in one round trip.
 
-use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, NodeRequest, UNSUPPORTED, codes};
+use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, NodeRequest, When, codes};
 use raftbank_ledger::{Account, Asset};
-use raftbank_query::{Posting, wire};
+use raftbank_query::{Posting, Report, wire};
 
-use crate::NodeClient;
 use crate::transport::{answer, damaged};
+use crate::{NodeClient, Span, boxed};
 
 /// A page of an account's history.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ impl NodeClient {
             let query = HistoryQuery { account: account.to_string(), is_reverse, after: cursor, limit };
             let reply = match self.ask(NodeRequest::HistoryPage { query, timeout_ms: 0 }).await {
                 // Only a report can split the rows of one request.
-                Err(error) if error.code == UNSUPPORTED || error.code == codes::REPLY_TOO_LONG => {
+                Err(error) if error.code == codes::REPLY_TOO_LONG => {
                     return self.history_from_reports(account, is_reverse, after, rows).await;
                 }
                 reply => reply?,
@@ -54,6 +54,40 @@ impl NodeClient {
                 return Ok(HistoryPage { asset: wire::asset(&asset).map_err(damaged)?, postings, next });
             }
             cursor = next;
+        }
+    }
+
+    /// The same page from several reports, for a request whose rows do not fit into one reply.
+    #[boxed(Sync)]
+    async fn history_from_reports(
+        &self,
+        account: &Account,
+        is_reverse: bool,
+        after: Option<(u64, u32)>,
+        rows: usize,
+    ) -> Result<HistoryPage, ApiError> {
+        self.catch_up().await?;
+        let asset = self.balance(account.as_str(), true).await?.state.asset;
+        if !is_reverse {
+            let (postings, next) = self.history(account, asset, after, rows).await?;
+            return Ok(HistoryPage { asset, postings, next });
+        }
+        let position = |posting: &Posting| (posting.height, posting.index);
+        let span = Span { from: None, to: after.map(|(height, _)| When::Height(height)) };
+        // A window ends with a whole block, whose newer postings are on earlier pages. Its size bounds this loop.
+        let mut window = rows.saturating_add(8).saturating_mul(2);
+        loop {
+            let Report { mut postings, left_out, .. } =
+                self.newest_postings(account.clone(), span, window, |_, _| {}).await?;
+            postings.retain(|posting| after.is_none_or(|after| position(posting) < after));
+            postings.reverse();
+            let last = postings.get(rows - 1).map(position);
+            let end = last.and_then(|last| postings.iter().position(|posting| position(posting) < last));
+            if end.is_some() || left_out == 0 {
+                postings.truncate(end.unwrap_or(postings.len()));
+                return Ok(HistoryPage { asset, postings, next: end.and(last) });
+            }
+            window *= 4;
         }
     }
 }

@@ -61,10 +61,10 @@ impl NodeClient {
     /// The sums over the accounts of all pages, at this node once it has applied block `height_min`.
     ///
     /// # Errors
-    /// `unsupported` without a node of 0.6.0. As [`Client::ask`](crate::Client::ask).
+    /// As [`Client::ask`](crate::Client::ask).
     pub async fn account_totals(&self, query: AccountQuery, height_min: u64) -> Result<Totals, ApiError> {
         let request = NodeRequest::AccountTotals { query, height_min };
-        let reply = self.last_at_upgraded(request, Some(height_min), |_, _| {}).await?;
+        let reply = self.last(request, |_, _| {}).await?;
         Totals::decode(&answer!(reply, NodeReply::Totals { totals, .. } => totals)?).map_err(damaged)
     }
 

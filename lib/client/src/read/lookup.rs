@@ -64,7 +64,7 @@ impl NodeClient {
     /// Like [`NodeClient::look_up_entry`], but it needs no quorum, and so may miss a recent request.
     #[doc(hidden)]
     pub async fn local_entry(&self, id: &RequestId) -> Result<Found, ApiError> {
-        let reply = self.ask_or_stand_in(NodeRequest::Entries { ids: vec![id.to_string()] }).await?;
+        let reply = self.ask(NodeRequest::Entries { ids: vec![id.to_string()] }).await?;
         let mut reply = answer!(reply, NodeReply::Entries(reply) => reply)?;
         Found::decode(&reply.rows.pop().ok_or_else(|| unknown_request(id, reply.height))?)?.having(id)
     }
@@ -85,7 +85,7 @@ impl NodeClient {
 
     /// The entry at a position. A node that is behind catches up first.
     pub(crate) async fn entry_at(&self, height: u64, index: u32) -> Result<Entry, ApiError> {
-        let reply = self.current(|| self.ask_or_stand_in(NodeRequest::EntryAt { height, index })).await?;
+        let reply = self.current(|| self.ask(NodeRequest::EntryAt { height, index })).await?;
         Entry::decode(&answer!(reply, NodeReply::Entry(row) => row.entry)?).map_err(damaged)
     }
 

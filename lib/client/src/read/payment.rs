@@ -37,11 +37,11 @@ pub struct PaymentDetails {
 }
 
 impl NodeClient {
-    /// Reads a request with its holds, captures and refunds, at this node or, if that is too old, at another. Unless
+    /// Reads a request with its holds, captures and refunds, at this node. Unless
     /// `patterns` is empty, it follows only what concerns those accounts: each is a name, or a prefix and `*`.
     ///
     /// # Errors
-    /// `unknown_request`; `unsupported` without a node of 0.6.0. As [`Client::ask`](crate::Client::ask).
+    /// `unknown_request`. As [`Client::ask`](crate::Client::ask).
     #[boxed(Sync)]
     pub async fn payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
         self.current(|| self.local_payment(id, patterns)).await
@@ -55,7 +55,7 @@ impl NodeClient {
         query.id = id.to_string();
         query.with_related = true;
         query.patterns = patterns.to_vec();
-        let responses = self.start_at_upgraded(NodeRequest::Payment(Box::new(query)), None).await?;
+        let responses = self.start(NodeRequest::Payment(Box::new(query))).await?;
         let (mut related, last) = Self::read_rows(responses, unless_progress).await?;
         let reply = answer!(last, NodeReply::Payment(reply) => *reply)?;
         let details = RequestDetails::decode(id, reply.details)?;

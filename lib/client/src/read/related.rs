@@ -1,5 +1,5 @@
 //! Looks up the holds that the lines of a block's entries depend on. Committed entries and finished holds never change,
-//! so these reads need no common state, and nodes of every release answer them.
+//! so these reads need no common state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
 use raftbank_ledger::{Entry, Header, Outcome, Pending, RelatedHold, RequestId};
 
 use crate::transport::answer;
-use crate::{Found, Moved, NodeClient, boxed, legacy};
+use crate::{Found, Moved, NodeClient, boxed};
 
 /// A block's height and an index in it.
 type Position = (u64, u32);
@@ -77,29 +77,14 @@ impl NodeClient {
         before: Option<(u64, u32)>,
         limit: usize,
     ) -> Result<Vec<Moved>, ApiError> {
-        let mut rows = self.unresolved_hold_steps(hold, before, limit).await?;
+        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
+        let mut stream = self.rows(NodeRequest::HoldSteps { hold: hold.to_string(), before, limit }, |_, _| {}).await?;
+        let mut rows = Vec::new();
+        while let Ok(row) = stream.next().await? {
+            rows.push(row);
+        }
         self.resolve_holds(&mut rows).await?;
         Ok(rows)
-    }
-
-    /// [`NodeClient::hold_steps`] without [`Moved::related`].
-    pub(crate) async fn unresolved_hold_steps(
-        &self,
-        hold: &RequestId,
-        before: Option<(u64, u32)>,
-        limit: usize,
-    ) -> Result<Vec<Moved>, ApiError> {
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-        let read = async {
-            let request = NodeRequest::HoldSteps { hold: hold.to_string(), before, limit };
-            let mut stream = self.rows(request, |_, _| {}).await?;
-            let mut rows = Vec::new();
-            while let Ok(row) = stream.next().await? {
-                rows.push(row);
-            }
-            Ok::<_, ApiError>(rows)
-        };
-        legacy::or_default(read.await)
     }
 
     /// The holds with these ids as they were placed, with their memos and metadata. Other ids are left out.
@@ -134,8 +119,7 @@ impl NodeClient {
         while !ids.is_empty() {
             let request =
                 NodeRequest::Entries { ids: ids.iter().take(HELD_ROWS_MAX).map(ToString::to_string).collect() };
-            let reply =
-                answer!(self.ask_or_stand_in(request).await?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
+            let reply = answer!(self.ask(request).await?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
             let mut asked: BTreeSet<_> = (0..reply.done).map_while(|_| ids.pop_first()).collect();
             for row in &reply.rows {
                 let Found { block, index, entry } = Found::decode(row)?;

@@ -9,7 +9,7 @@ use raftbank_ledger::{Metadata, Pending, RelatedHold};
 
 use crate::boxed;
 use crate::read::accounts::moved;
-use crate::read::upgraded::Responses;
+use crate::read::responses::Responses;
 use crate::transport::{answer, damaged};
 use crate::{Moved, NodeClient, request_id};
 
@@ -25,31 +25,22 @@ pub struct SearchPage {
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
     /// One page of a search at this node, which may be behind. A page can be empty and still have a `next`.
-    /// Captures, voids and refunds also match the metadata of their hold or payment. If this node is too old to search,
-    /// another of the client's nodes does, once it has reached this one's height.
+    /// Captures, voids and refunds also match the metadata of their hold or payment.
     pub async fn search(&self, query: SearchQuery) -> Result<SearchPage, ApiError> {
         self.search_lines(query.into()).await
     }
 
     /// [`NodeClient::search`], narrowed by kind, asset, amount and outcome.
     pub async fn search_lines(&self, search: LineSearch) -> Result<SearchPage, ApiError> {
-        search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
-        Self::search_page(self.start_at_upgraded(NodeRequest::SearchLines(Box::new(search)), None).await?).await
+        self.search_tagged(search.into()).await
     }
 
-    /// [`NodeClient::search_lines`], with requests that the node may skip. An older node skips none, so the caller
-    /// must still test each row.
+    /// [`NodeClient::search_lines`], with requests that the node may skip. The caller must still test each
+    /// row.
     #[boxed(Sync)]
     pub async fn search_tagged(&self, tagged: TaggedSearch) -> Result<SearchPage, ApiError> {
         tagged.search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
-        match self.start_if_supported(NodeRequest::SearchTagged(Box::new(tagged.clone()))).await? {
-            Some(responses) => Self::search_page(responses).await,
-            None => self.search_lines(tagged.search).await,
-        }
-    }
-
-    #[boxed(Sync)]
-    pub(crate) async fn search_page(responses: Responses) -> Result<SearchPage, ApiError> {
+        let responses = self.start(NodeRequest::SearchTagged(Box::new(tagged))).await?;
         let (rows, last) = Self::read_rows(responses, unless_progress).await?;
         Ok(SearchPage { rows, end: answer!(last, NodeReply::Searched(end) => end)? })
     }

@@ -111,7 +111,7 @@ impl NodeClient {
     /// Like [`NodeClient::details`], but it needs no quorum, and so may miss a recent request.
     #[doc(hidden)]
     pub async fn local_details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
-        let reply = self.ask_or_stand_in(NodeRequest::Details { id: id.to_string() }).await?;
+        let reply = self.ask(NodeRequest::Details { id: id.to_string() }).await?;
         RequestDetails::decode(id, answer!(reply, NodeReply::Details(reply) => *reply)?)
     }
 
@@ -139,9 +139,7 @@ impl NodeClient {
         }
         let mut query = PaymentQuery::default();
         query.id = details.id.to_string();
-        let Some(responses) = self.start_if_supported(NodeRequest::Payment(Box::new(query))).await? else {
-            return Ok((self.legacy_shown(details, progress).await?, since));
-        };
+        let responses = self.start(NodeRequest::Payment(Box::new(query))).await?;
         let mut refunds = Vec::new();
         let on_other = |reply| match reply {
             NodeReply::Progress { done, total } => {

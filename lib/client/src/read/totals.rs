@@ -67,7 +67,7 @@ impl NodeClient {
         progress: impl FnMut(u64, u64),
     ) -> Result<TotalsAt, ApiError> {
         let request = NodeRequest::Totals { prefix: prefix.to_string(), at, height_min };
-        let reply = self.last_at_upgraded(request, None, progress).await?;
+        let reply = self.last(request, progress).await?;
         let (height, totals) = answer!(reply, NodeReply::Totals { height, totals } => (height, totals))?;
         let date = if let Some(When::Day(number)) = at { Day::of_number(number) } else { None };
         Ok(TotalsAt { height, date, totals: Totals::decode(&totals).map_err(damaged)? })

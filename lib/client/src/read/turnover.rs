@@ -83,7 +83,7 @@ impl NodeClient {
     /// their total.
     ///
     /// # Errors
-    /// `bad_range`, `bad_cursor`; `unsupported` without a node of 0.6.0. As [`Client::ask`](crate::Client::ask).
+    /// `bad_range`, `bad_cursor`. As [`Client::ask`](crate::Client::ask).
     pub async fn turnover(
         &self,
         report: &TurnoverReport,
@@ -99,8 +99,7 @@ impl NodeClient {
         query.group = report.group;
         query.limit = u32::try_from(limit).unwrap_or(TURNOVER_ROWS_MAX);
         (query.height, query.after) = after.map(|cursor| parse_cursor(cursor, report.group)).transpose()?.unzip();
-        let height = query.height;
-        let reply = match self.last_at_upgraded(NodeRequest::Turnover(Box::new(query)), height, progress).await {
+        let reply = match self.last(NodeRequest::Turnover(Box::new(query)), progress).await {
             // Anyone can forge a cursor, so the message leaves out the node's height.
             Err(error) if error.code == codes::LAGGING => {
                 let message = "this node is behind: it has not reached the block of the report's first page".to_owned();

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use raftbank_api::causes::NO_RELAY;
@@ -36,7 +36,6 @@ pub struct Client<Q: Question> {
     endpoints: Arc<Mutex<Endpoints<Q>>>,
     /// How many connections `endpoints` has opened. If it changes between two requests, their daemons may differ.
     pub(crate) connections: Arc<AtomicU64>,
-    alternates: Arc<Alternates<Q>>,
     pin: Option<Arc<ClusterPin>>,
     /// The number of sockets.
     daemons: usize,
@@ -57,21 +56,6 @@ pub struct Client<Q: Question> {
 
 /// The timeout that the current daemon suggests, in milliseconds.
 type SuggestedTimeout = AtomicU64;
-
-/// A separate, lazy connection to each of several sockets, for requests that must not move the shared one.
-#[derive(Debug)]
-struct Alternates<Q: Question> {
-    endpoints: Vec<Arc<Mutex<Endpoints<Q>>>>,
-    /// The index of the one to try first.
-    preferred: AtomicUsize,
-}
-
-impl<Q: Question> Alternates<Q> {
-    fn new(sockets: &[PathBuf]) -> Arc<Self> {
-        let endpoints = sockets.iter().map(|socket| Endpoints::shared(vec![socket.clone()])).collect();
-        Arc::new(Self { endpoints, preferred: AtomicUsize::new(0) })
-    }
-}
 
 /// How one attempt at one daemon has ended.
 enum Attempt<R> {
@@ -98,7 +82,6 @@ impl<Q: Question> Client<Q> {
         let daemons = sockets.len();
         let pin = Some(Arc::new(ClusterPin::new(sockets.clone())));
         Self {
-            alternates: Alternates::new(if daemons > 1 { &sockets[..] } else { &[] }),
             endpoints: Endpoints::shared(sockets),
             connections: Arc::default(),
             pin,
@@ -118,30 +101,6 @@ impl<Q: Question> Client<Q> {
     #[must_use]
     pub fn sibling(&self, socket: impl Into<PathBuf>, timeout: Duration) -> Self {
         Self { pin: self.pin.clone(), ..Self::new(socket, timeout) }
-    }
-
-    /// Returns a client for each socket, or none if there is only one. They are bound to this client's cluster, keep
-    /// their connections between calls, and do not change where this client's requests go.
-    pub(crate) fn alternates(&self) -> Vec<Self> {
-        let alternate = |endpoints| Self {
-            endpoints: Arc::clone(endpoints),
-            connections: Arc::default(),
-            daemons: 1,
-            seeks_leader: false,
-            patient: false,
-            ..self.within(self.timeout())
-        };
-        let mut clients: Vec<_> = self.alternates.endpoints.iter().map(alternate).collect();
-        clients.rotate_left(self.alternates.preferred.load(Ordering::Relaxed));
-        clients
-    }
-
-    /// Puts one of [`Client::alternates`] first from now on.
-    pub(crate) fn prefer_alternate(&self, alternate: &Self) {
-        let is_same = |endpoints| Arc::ptr_eq(endpoints, &alternate.endpoints);
-        if let Some(at) = self.alternates.endpoints.iter().position(is_same) {
-            self.alternates.preferred.store(at, Ordering::Relaxed);
-        }
     }
 
     /// Like [`Client::new`], but for monitoring: it accepts a daemon of any cluster.

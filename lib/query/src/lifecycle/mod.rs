@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use raftbank_api::{NodeReply, Patterns, PaymentQuery, PaymentReply};
 use raftbank_ledger::RequestId;
 
-pub use self::refund_list::RefundList;
+use self::refund_list::RefundList;
 pub use self::refundable::{RefundablePart, refund_balances, refundable_parts, refunded_amount};
 use crate::lookup::{RequestState, total_of};
 use crate::movements::Rows;

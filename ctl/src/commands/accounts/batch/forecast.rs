@@ -3,7 +3,7 @@
 //! The node dry-runs each row on its own, so the ledger's own rules apply. Earlier rows may change balances, so
 //! refusals that depend on them are left out.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, WriteOutcome, Written, codes};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Account, Refusal, Request};
 
@@ -97,7 +97,7 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
             let cause = "its id was used for a different request, which may be paid already".to_owned();
             return Ok(Prediction { is_recorded: false, refusal: Some((error.code, cause)) });
         }
-        Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
+        Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) => {
             return Ok(Prediction { is_recorded: false, refusal: Some((error.code, error.message)) });
         }
         Err(error) => return Err(error),

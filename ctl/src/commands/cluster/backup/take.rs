@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, FailKind, UNSUPPORTED, codes};
+use raftbank_api::{ApiError, FailKind, codes};
 use raftbank_backup::{Error, Increment, Tip, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Hash, merkle};
@@ -42,9 +42,7 @@ pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation
     rotation.save_last_written(&increment);
     if local {
         note(&format!("warning: no quorum has confirmed this backup, so payments after block {height} may be missing"));
-    } else if let Err(error) = node.record_backup(height).await
-        && error.code != UNSUPPORTED
-    {
+    } else if let Err(error) = node.record_backup(height).await {
         note(&format!("warning: the backup is complete, but doctor and the metrics will not know: {}", error.message));
     }
     let pruned = rotation.prune(node, dir, height).await.map_err(|mut failure| {

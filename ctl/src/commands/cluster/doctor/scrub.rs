@@ -1,6 +1,6 @@
 //! The scrub. A start does not read sealed files, so only a recent scrub shows that they are intact.
 
-use raftbank_api::{Finding, UNSUPPORTED};
+use raftbank_api::Finding;
 
 use super::view::HostView;
 use crate::output::maintenance::last_scrub;
@@ -9,12 +9,11 @@ const CHECK: &str = "data.scrub";
 /// Added to two intervals, so that a short interval does not make every running scrub overdue.
 const GRACE_MS: u64 = 3_600_000;
 
-/// Checks the last scrub of a responding node. A 0.2.0 node has none: it reads everything at each start.
+/// Checks the last scrub of a responding node.
 pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     let uptime_ms = view.diagnosed()?.uptime_ms;
     let storage = match view.storage.as_ref()? {
         Ok(storage) => storage,
-        Err(error) if error.code == UNSUPPORTED => return None,
         Err(error) => return Some(Finding::note(CHECK, format!("cannot query the last scrub: {}", error.message))),
     };
     let age_ms = storage.last_scrub.map_or(uptime_ms, |last| now_ms.saturating_sub(last.finished_ms));

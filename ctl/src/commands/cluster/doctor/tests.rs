@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use raftbank_api::{
     ApiError, Diagnosis, FailKind, Finding, LastBackup, Level, MemberDiagnosis, RelayDiagnosis, RelayMember,
-    RelayStatusReply, Scrub, StorageReply, UNSUPPORTED,
+    RelayStatusReply, Scrub, StorageReply,
 };
 
 use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, relay, scrub};
@@ -222,7 +222,6 @@ fn scrub_is_overdue_after_two_intervals_and_an_hour() {
     assert_eq!(maintenance::last_scrub(&running, NOW_MS), text);
     assert!(maintenance::last_scrub(&aged(Some(0)), NOW_MS - 1).starts_with("finished 0 s ago"), "the clock went back");
 
-    assert_eq!(check(Err(ApiError::new(FailKind::Usage, UNSUPPORTED, "too old")), 0), None);
     assert_eq!(check(Err(ApiError::new(FailKind::Internal, "disk", "EIO")), 0).unwrap().level, Level::Note);
 }
 

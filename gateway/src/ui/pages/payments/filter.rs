@@ -1,7 +1,6 @@
 //! The list's filters: as they are in the URL and the form, and as criteria.
 
 use maud::{Markup, html};
-use raftbank_client::api::When;
 use raftbank_client::ledger::{Asset, Assets, Author, Day, LineKind, Money};
 use raftbank_client::{Decimal, check_height};
 use raftbank_frontend::payment::State;
@@ -13,7 +12,7 @@ use crate::problem::Problem;
 use crate::rights::{Denied, Rights, Scope};
 use crate::ui::shared::field::{Field, InField, Kind, Mistake};
 use crate::ui::shared::layout::url;
-use crate::ui::shared::month::{date_range, day_at, ordinal};
+use crate::ui::shared::month::date_range;
 
 /// As in the search box.
 const TEXT_CHARS_MAX: usize = 256;
@@ -130,13 +129,6 @@ impl Filter {
             state,
             before,
         })
-    }
-
-    /// The first and last value date, each moved outwards by `margin_days`.
-    pub fn span(&self, margin_days: u32) -> [Option<When>; 2] {
-        let from = self.from.map(|day| day_at(ordinal(day).saturating_sub(margin_days)));
-        let to = self.to.map(|day| day_at(ordinal(day) + margin_days));
-        [from, to].map(|day| day.map(|day| When::Day(day.number())))
     }
 
     /// Tests the criteria that concern a row as it is shown. [`Scan`](super::scan::Scan) tests the others: text,

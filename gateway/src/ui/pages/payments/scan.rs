@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TaggedSearch, When};
 use raftbank_client::ledger::{Account, LineKind, accounts_named};
-use raftbank_client::{ApiError, Calendar, Matcher, Moved, NodeClient, SearchPage};
+use raftbank_client::{ApiError, Calendar, Matcher, Moved, NodeClient, SearchPage, Span};
 use raftbank_frontend::payment::State;
 
 use super::clauses::clauses;
@@ -16,7 +16,7 @@ use super::row::Row;
 use crate::caller::Caller;
 use crate::rights::Scope;
 use crate::tokens::Token;
-use crate::ui::shared::month::{day_at, ordinal};
+use crate::ui::shared::month::{day_at, ordinal, span};
 
 /// The page size.
 pub const PAGE_ROWS: usize = 50;
@@ -41,9 +41,7 @@ impl Scan {
     /// The caller has made sure that the node is up to date.
     pub fn new(caller: &Caller, calendar: &Calendar, filter: Filter) -> Self {
         let rights = &caller.token.rights;
-        // A node before 0.7.0 lists a request that moves no money under its day in UTC.
-        let margin_days = u32::from(calendar.time_zone().is_some());
-        let [mut from, to] = filter.span(margin_days);
+        let Span { mut from, to } = span(filter.from, filter.to);
         if filter.state == Some(State::FutureDated) {
             // The tag stays when the date has come.
             let tomorrow = day_at(ordinal(calendar.today()) + 1);

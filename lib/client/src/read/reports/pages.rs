@@ -31,11 +31,11 @@ pub fn convert<R, T>(rows: Vec<R>, convert: impl FnMut(R) -> Result<T, DecodeErr
 }
 
 impl NodeClient {
-    /// Fetches one page from a node that supports reports, without retrying.
+    /// Fetches one page, without retrying.
     #[boxed(Sync)]
     pub(super) async fn first_page(&self, query: &ReportQuery) -> Result<ReportReply, ApiError> {
         let request = NodeRequest::Report(Box::new(query.clone()));
-        answer!(self.last_at_upgraded(request, query.height, |_, _| {}).await?, NodeReply::Report(page) => *page)
+        answer!(self.last(request, |_, _| {}).await?, NodeReply::Report(page) => *page)
     }
 
     /// Fetches a page at a fixed height. Any node has the same one, so this retries for the length of the timeout.

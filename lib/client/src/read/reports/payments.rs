@@ -54,7 +54,7 @@ impl NodeClient {
     /// of its own. A node that is behind may lack the newest: see [`NodeClient::catch_up`].
     ///
     /// # Errors
-    /// `bad_amount`, `bad_range`, `unsupported` without a node of 0.4.0. As [`Client::ask`](crate::Client::ask).
+    /// `bad_amount`, `bad_range`. As [`Client::ask`](crate::Client::ask).
     pub async fn payments_stream(&self, filter: PaymentFilter, span: Span) -> Result<PaymentStream, ApiError> {
         let PaymentFilter { search: Search { text, account, author }, amount, metadata } = filter;
         amount.as_deref().map_or(Ok(()), money::check)?;

@@ -24,7 +24,7 @@ impl NodeClient {
     /// the newest: see [`NodeClient::catch_up`].
     ///
     /// # Errors
-    /// `unknown_account`, `bad_range`, `unsupported` without a node of 0.4.0. As [`Client::ask`](crate::Client::ask).
+    /// `unknown_account`, `bad_range`. As [`Client::ask`](crate::Client::ask).
     pub async fn postings_stream(
         &self,
         account: Account,

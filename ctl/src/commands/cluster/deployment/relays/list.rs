@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftbank_api::relay_list::{ListedRelay, MOVING, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelaysReply, command};
-use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, NodeRequest, StatusReply, UNSUPPORTED};
+use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, NodeRequest, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_wire::dial::Dialer;
 use tokio::time::{Instant, sleep};
@@ -21,36 +21,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub struct Cluster {
     pub status: StatusReply,
     pub relays: RelaysReply,
-    /// False for a node up to 0.4.0, which knows only its configuration.
-    pub has_list: bool,
 }
 
 impl Cluster {
     pub async fn read(node: &NodeClient) -> Result<Self, Failure> {
         let status = node.status().await?;
-        match ask(node, NodeRequest::Relays).await {
-            Err(failure) if failure.code == UNSUPPORTED => {
-                let mut relays = RelaysReply::default();
-                for relay in &status.relays {
-                    relays.list.relays.push(ListedRelay { address: relay.address.clone(), member: None });
-                    if relay.connected {
-                        relays.up.push(relay.address.clone());
-                    }
-                }
-                relays.behind = status.members.iter().map(|member| member.id.clone()).collect();
-                Ok(Self { status, relays, has_list: false })
-            }
-            relays => Ok(Self { status, relays: relays?, has_list: true }),
-        }
+        Ok(Self { status, relays: ask(node, NodeRequest::Relays).await? })
     }
 
     /// Replaces the list that was read, and waits until the running members have stored the new one. Fails with
     /// [`RELAYS_CHANGED`] if a concurrent change has won.
-    pub async fn set(mut self, node: &NodeClient, relays: Vec<ListedRelay>) -> Result<Self, Failure> {
-        if !self.has_list {
-            self.relays.list.relays = relays;
-            return Ok(self);
-        }
+    pub async fn set(self, node: &NodeClient, relays: Vec<ListedRelay>) -> Result<Self, Failure> {
         let set = ask(node, NodeRequest::SetRelays { version: self.relays.list.version, relays }).await?.list;
         let started = Instant::now();
         loop {
@@ -134,11 +115,9 @@ impl Cluster {
         let current =
             self.listed().iter().filter(|relay| relay.member.as_ref().is_none_or(|name| self.is_member(name)));
         let current: Vec<&str> = current.map(|relay| relay.address.as_str()).collect();
-        // An old node cannot tell which members follow a list, and its own relays must not replace that list.
-        let who = if self.has_list { old.join(", ") } else { "the members that run 0.4.0".to_owned() };
+        let who = old.join(", ");
         Some(format!(
-            "{who} did not take the relay list, which needs a version after 0.4.0. Upgrade, or run on each in turn once \
-             the relays are running: {}",
+            "{who} did not take the relay list. Run on each in turn once the relays are running: {}",
             command(current[current.len().saturating_sub(PORTABLE_MAX)..].iter().copied())
         ))
     }

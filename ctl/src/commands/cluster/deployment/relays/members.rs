@@ -44,7 +44,7 @@ async fn start_first_relay(node: &NodeClient, cluster: &Cluster, new_member: &Ad
     let own = machine::address_towards(new_member);
     let is_repairable = cluster.status.relays.iter().any(|relay| relay.refused.is_some())
         || cluster.listed().iter().any(|relay| cluster.is_own(relay));
-    let is_survivor = cluster.has_list && cluster.status.members.len() == 1 && !is_repairable;
+    let is_survivor = cluster.status.members.len() == 1 && !is_repairable;
     if is_survivor
         && let Some(own) = own.clone()
         && machine::packaged(node).await.is_ok()

@@ -64,7 +64,7 @@ pub async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Resul
     let cluster = Cluster::read(node).await;
     let packaged = machine::packaged(node).await;
     match cluster {
-        Ok(cluster) if cluster.has_list => {
+        Ok(cluster) => {
             let file = match packaged {
                 Ok(file) => Some(file),
                 Err(failure) if [codes::NOT_INSTALLED, codes::NOT_ROOT].contains(&failure.code.as_str()) => None,
@@ -74,7 +74,7 @@ pub async fn change(node: &NodeClient, relays: &[Address], force: bool) -> Resul
             Ok(Changed { is_shared: true, next })
         }
         Err(failure) if failure.code != codes::UNREACHABLE => Err(failure),
-        _ => {
+        Err(_) => {
             let step = configure_only(packaged?, relays, force).await?;
             Ok(Changed { is_shared: false, next: vec![step] })
         }
@@ -149,10 +149,10 @@ fn is_own_relay_unused(cluster: &Cluster) -> bool {
     cluster.has_moved() && cluster.listed().iter().all(is_elsewhere)
 }
 
-/// A node that is stopped, or runs 0.4.0, can only be given addresses in its configuration.
+/// A node that is stopped can only be given addresses in its configuration.
 async fn configure_only(mut file: ConfigFile, relays: &[Address], force: bool) -> Result<String, Failure> {
     if relays.len() > PORTABLE_MAX {
-        return Err(Failure::usage("bad_relay", "more than three relays need a running node that is newer than 0.4.0"));
+        return Err(Failure::usage("bad_relay", "more than three relays need a running node"));
     }
     let mut probes = Probes::run(None, relays).await?;
     probes.choose_relay_to_start(&local(relays).await).await;

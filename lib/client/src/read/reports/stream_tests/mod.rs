@@ -5,19 +5,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raftbank_api::{
-    ApiError, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, PostingFilter, PostingRow, PostingsPage,
-    ReportPart, ReportReply, ReportRows, RequestColumns, RowCursor, StatementFigures, StatementStart, Turnover,
-    UNSUPPORTED,
+    ApiError, FailKind, NodeReply, NodeRequest, PostingFilter, PostingRow, PostingsPage, ReportPart, ReportReply,
+    ReportRows, RequestColumns, RowCursor, StatementFigures, StatementStart, Turnover,
 };
-use raftbank_ledger::{Asset, Block, Operation, Original, RequestId, Returned, State, Verb};
+use raftbank_ledger::{Asset, Verb};
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 
-use super::tests::{account, amount, blocks, push};
+use super::tests::account;
 use crate::{NodeClient, Posting, Span};
 
-mod other_nodes;
+mod lagging;
 
 /// The scripted account has this many credits of 1, two in each request.
 const ROWS: u64 = 20;
@@ -181,73 +180,4 @@ async fn pages_are_exact_and_history_keeps_requests_whole() {
 
     let newest = node.client.newest_postings(account("a"), Span::default(), 2, |_, _| {}).await.unwrap();
     assert_eq!((balances(&newest.postings), newest.opening, newest.left_out), (vec![19, 20], 0, 18));
-}
-
-#[tokio::test]
-async fn older_node_must_be_upgraded_and_is_not_scanned() {
-    let node = Mock::start(|_| vec![ApiError::unsupported("raftbankd 0.3.0").into()]).await;
-    let statement = node.client.report(account("a"), Span::default(), |_, _| {}).await.unwrap_err();
-    let history = node.client.history(&account("a"), Asset::NONE, None, 3).await.unwrap_err();
-    let payments = node.client.payments(None, Span::default(), |_, _| {}).await.unwrap_err();
-    for error in [statement, history, payments] {
-        assert!(error.code == UNSUPPORTED, "{error:?}");
-        assert!(error.message.contains("upgrade the node first"), "{error:?}");
-    }
-    assert_eq!(node.count(), 3);
-}
-
-/// After block 0, one request a block: the payment `p`, and its refunds `r1` and `r2`.
-fn refunded_chain() -> Vec<Block> {
-    let debit = Operation::Debit { account: account("a"), amount: amount(9), memo: String::new() };
-    let refund = |value| {
-        let id = RequestId::parse("p").unwrap();
-        let operation = debit.clone();
-        let original = Box::new(Original { metadata: Default::default(), id, date: None, operation });
-        Operation::Reverse { original, amount: Some(amount(value)), memo: String::new() }
-    };
-    let mut chain = vec![blocks().remove(0)];
-    let (mut state, _) = State::new(&chain[0]).unwrap();
-    for (id, operation) in [("p", debit.clone()), ("r1", refund(4)), ("r2", refund(2))] {
-        chain.push(push(&mut state, 2, vec![(id.to_owned(), operation)]));
-    }
-    chain
-}
-
-#[tokio::test]
-async fn show_lists_every_refund_at_an_older_node() {
-    let chain = refunded_chain();
-    let node = Mock::start(move |request| match request {
-        NodeRequest::Details { .. }
-        | NodeRequest::Entries { .. }
-        | NodeRequest::EntryAt { .. }
-        | NodeRequest::Payment(_) => {
-            vec![ApiError::unsupported("node/1").into()]
-        }
-        NodeRequest::Find { .. } => vec![NodeReply::Found { height: 1, index: 0 }],
-        NodeRequest::Block { height: 1 } => vec![NodeReply::Block { bytes: chain[1].encode() }],
-        NodeRequest::RefundTotals { .. } => {
-            let total = Returned::new(6, RequestId::parse("r2").unwrap());
-            vec![NodeReply::RefundTotals { rows: vec![Some(total.encode())] }]
-        }
-        NodeRequest::Refunds { payment } if payment == "p" => {
-            let row = |Block { header, entries, .. }: &Block| MovementRow {
-                height: header.height,
-                index: 0,
-                time_ms: 2,
-                entry: entries[0].encode(),
-                hold: None,
-            };
-            let end = MovedReply { from: 0, to: 3, before: 0, after: 0, state: None };
-            vec![NodeReply::Movements { rows: chain[2..].iter().map(row).collect() }, NodeReply::Moved(end)]
-        }
-        other => panic!("unexpected {other:?}"),
-    })
-    .await;
-    let shown = node.client.show(&RequestId::parse("p").unwrap(), |_, _| {}).await.unwrap();
-    let parts = [("r1", "4"), ("r2", "2")].map(|(id, amount)| (id.to_owned(), amount.to_owned()));
-    assert_eq!(shown.returned.unwrap().parts, parts);
-    let entry = shown.found.entry;
-    assert_eq!(node.client.look_up_entry(&entry.request.id).await.unwrap().entry, entry);
-    assert_eq!(node.client.entry_at(1, 0).await.unwrap(), entry);
-    assert!(node.client.placed_holds([entry.request.id].into()).await.unwrap().is_empty());
 }
