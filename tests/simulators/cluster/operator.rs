@@ -128,8 +128,12 @@ impl World {
         let has_left = |id: NodeId| members.get(id.0).is_none() && id.position() < self.machines.len();
         let is_alone = |machine: &&Machine| {
             let mut others = machine.process.iter().flat_map(|process| process.node.others()).peekable();
-            // A sole member has no peers either, and is healthy.
-            others.peek().is_some() && others.all(|(id, _)| has_left(id)) && members.get(machine.id.0).is_some()
+            // A sole member is healthy, although it still knows a former one whose signature it may need.
+            let is_sole = machine.process.iter().any(|process| process.node.state().members().iter().count() == 1);
+            !is_sole
+                && others.peek().is_some()
+                && others.all(|(id, _)| has_left(id))
+                && members.get(machine.id.0).is_some()
         };
         let Some(machine) = self.machines.iter().find(is_alone) else { return };
         let id = machine.id;
