@@ -43,7 +43,8 @@ impl Action for Transfer {
     }
 
     async fn load(visitor: &Visitor, _: &mut Input) -> Result<Self, Problem> {
-        let denied = || Problem::new(StatusCode::FORBIDDEN, "forbidden", "your token is not allowed to make transfers");
+        let denied =
+            || Problem::new(StatusCode::FORBIDDEN, "not_permitted", "your token is not allowed to make transfers");
         visitor.caller.token.rights.may_pay().then_some(Self).ok_or_else(denied)
     }
 

@@ -41,7 +41,11 @@ impl Action for Open {
     async fn load(visitor: &Visitor, input: &mut Input) -> Result<Self, Problem> {
         let rights = &visitor.caller.token.rights;
         if !rights.may_open() {
-            return Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", "your token is not allowed to open accounts"));
+            return Err(Problem::new(
+                StatusCode::FORBIDDEN,
+                "not_permitted",
+                "your token is not allowed to open accounts",
+            ));
         }
         let name = Account::parse(input.get("account")).ok().filter(|name| rights.sees(name));
         let (assets, of_name) = visitor.caller.client().assets(&Vec::from_iter(&name)).await?;

@@ -76,7 +76,7 @@ impl Subject {
             PendingStatus::Expired => "expired",
         };
         let why = format!("hold {} has {fate}, so this form cannot be executed", self.id);
-        Err(Problem::new(StatusCode::CONFLICT, "hold_ended", why))
+        Err(Problem::new(StatusCode::CONFLICT, "changed", why))
     }
 
     fn describe(&self, visitor: &Visitor, review: &mut Review, rest: &Markup) {

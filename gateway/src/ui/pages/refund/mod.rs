@@ -79,7 +79,8 @@ impl Action for Refund {
             false if steps.is_empty() => (StatusCode::CONFLICT, "has moved nothing that can be refunded"),
             false => (StatusCode::CONFLICT, "has already been refunded in full"),
         };
-        Err(Problem::new(status, "nothing_to_refund", format!("request {} {why}", self.payment)))
+        let code = if status == StatusCode::FORBIDDEN { "not_permitted" } else { "changed" };
+        Err(Problem::new(status, code, format!("request {} {why}", self.payment)))
     }
 
     fn fingerprint(&self) -> String {
