@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::Api;
 
 /// Codes in the scanned sources that no route below `/v1` can return.
-const NOT_OVER_HTTP: &str = "bad_filter bad_form bad_relay changed file_too_large foreign_form member_running no_majority_left no_relay no_switchboard not_caught_up not_here unknown_key";
+const NOT_OVER_HTTP: &str = "bad_form bad_relay changed file_too_large foreign_form member_running no_majority_left no_relay no_switchboard not_caught_up not_here unknown_key";
 
 fn values(schema: &Value) -> BTreeSet<&str> {
     schema["x-extensible-enum"].as_array().unwrap().iter().map(|value| value.as_str().unwrap()).collect()

@@ -15,10 +15,12 @@ use crate::ui::shared::layout::page;
 use crate::ui::shared::month::{date_range, days_in_name, span, true_end};
 use crate::ui::shared::session::Visitor;
 
-const FORMATS: [(&str, &str, Format); 3] = [
+/// The form does not offer the last one, which is for auditors.
+const FORMATS: [(&str, &str, Format); 4] = [
     ("csv", "CSV", Format::Csv),
     ("hledger", "hledger", Format::Hledger),
     ("beancount", "Beancount", Format::Beancount),
+    ("chain", "Chain", Format::Chain),
 ];
 
 #[derive(Default, Deserialize)]
@@ -38,7 +40,7 @@ pub fn section(first: Option<Day>, last: Day) -> Markup {
 }
 
 fn form(Export { format, from, to, account_type }: &Export, mistake: Option<&Mistake>) -> Markup {
-    let formats = FORMATS.map(|(code, label, _)| (code.to_owned(), label.to_owned()));
+    let [formats @ .., _] = FORMATS.map(|(code, label, _)| (code.to_owned(), label.to_owned()));
     html! { section.card {
         h2 { "Export the journal" }
         form.inline action="/export" {

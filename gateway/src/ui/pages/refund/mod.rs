@@ -72,15 +72,23 @@ impl Action for Refund {
     }
 
     fn check(&self) -> Result<(), Problem> {
-        let steps = &self.remainder.steps;
-        let (status, why) = match steps.iter().any(|step| step.left > 0) {
-            _ if self.captures.is_some() || self.remainder.offered().next().is_some() => return Ok(()),
-            true => (StatusCode::FORBIDDEN, "may not be refunded by your token"),
-            false if steps.is_empty() => (StatusCode::CONFLICT, "has moved nothing that can be refunded"),
-            false => (StatusCode::CONFLICT, "has already been refunded in full"),
+        let Self { payment, remainder, captures } = self;
+        if captures.is_some() || remainder.offered().next().is_some() {
+            return Ok(());
+        }
+        if remainder.steps.iter().any(|step| step.left > 0) {
+            return Err(Problem::new(
+                StatusCode::FORBIDDEN,
+                "not_permitted",
+                format!("your token may not refund {payment}"),
+            ));
+        }
+        let why = if remainder.steps.is_empty() {
+            "moved nothing that can be refunded"
+        } else {
+            "already been refunded in full"
         };
-        let code = if status == StatusCode::FORBIDDEN { "not_permitted" } else { "changed" };
-        Err(Problem::new(status, code, format!("request {} {why}", self.payment)))
+        Err(Problem::new(StatusCode::CONFLICT, "changed", format!("request {payment} has {why}")))
     }
 
     fn fingerprint(&self) -> String {
