@@ -74,6 +74,9 @@ async fn unused_and_foreign_ids_take_the_same_quorum_checks() {
         expect(&api.token, lookup, "unused", (404, 1));
     }
     expect(&stranger, "GET /v1/requests/ID/receipt", "ada:own", (200, 0));
+    for id in FOREIGN.into_iter().chain(["unused"]) {
+        expect(&stranger, "GET /holds?done=ID", id, (200, look_up(&api, &tap, &stranger, "GET /holds", "").2));
+    }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 

@@ -25,7 +25,9 @@ const DOUBTS_BYTES_MAX: usize = 4_000;
 
 /// The banner on a form's result. Anyone can write `id` into a link, so the ledger must confirm it.
 pub async fn confirmation(visitor: &Visitor, id: &str, is_repeated: bool) -> Option<Markup> {
-    let found = timeout(PATIENCE, visitor.caller.look_up(&RequestId::parse(id).ok()?)).await.ok()?.ok()?;
+    // An unused id takes longer to look up, which would tell a narrow token which ids of others exist.
+    let parsed = RequestId::parse(id).ok().filter(|id| visitor.caller.may_learn_is_unused(id))?;
+    let found = timeout(PATIENCE, visitor.caller.look_up(&parsed)).await.ok()?.ok()?;
     let operation = &found.entry.request.operation;
     let is_period = matches!(operation, Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. });
     (visitor.caller.wrote(&found) && found.entry.outcome == Outcome::Committed).then(|| {
