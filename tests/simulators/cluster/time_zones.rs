@@ -1,7 +1,7 @@
 //! An administrator keeps changing the ledger's time zone, mostly to one whose midnight is a moment away.
 //!
 //! - A payment without a value date gets the **local day** of its block, in a zone that was in force at some point
-//!   since it was first sent. While ledger time stands still ahead of the clocks, it gets the day that one shows.
+//!   since it was first sent. While ledger time stands still ahead of the clocks, it gets a clock's day.
 //! - Only a day that has **ended** in such a zone is closed.
 //!
 //! That a retry stays a duplicate is checked for every seed: see [`super::answers`].
