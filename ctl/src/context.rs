@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use raftbank_api::Consistency;
 use raftbank_client::api::{FailKind, When, codes};
 use raftbank_client::{ApiError, Calendar, NodeClient, RelayClient};
 use tokio::time::timeout;
@@ -200,22 +201,21 @@ impl Context {
             return Ok(self.stale().await?);
         }
         let is_final = matches!(until, Some(When::Height(height)) if height <= self.node.status().await?.height);
-        let ready =
-            if is_final { self.node.check_serving().await } else { self.with_spinner(self.node.catch_up()).await };
-        ready.map_err(suggest_local)?;
-        Ok(self.clone())
+        let node = if is_final {
+            self.node.check_serving().await.map(|()| self.node.local())
+        } else {
+            self.with_spinner(self.node.catch_up()).await
+        };
+        Ok(Self { node: node.map_err(suggest_local)?, ..self.clone() })
     }
 
-    /// Reads about the members, which an operator needs most when there is no quorum. Returns the context in which to
-    /// print the result, which marks it as stale if the node could not catch up, and the result.
-    pub async fn look_up<T, E: From<ApiError>>(
-        &self,
-        read: impl Future<Output = Result<T, E>>,
-    ) -> Result<(Self, T), E> {
-        let freshness = self.with_spinner(self.node.try_catch_up()).await;
-        let result = read.await?;
-        let context = if freshness.is_stale() { self.stale().await? } else { self.clone() };
-        Ok((context, result))
+    /// The context for reads about the members, which an operator needs most when there is no quorum. It marks their
+    /// results as stale if the node could not catch up.
+    pub async fn caught_up_if_possible(&self) -> Result<Self, ApiError> {
+        match self.with_spinner(self.node.try_catch_up()).await {
+            Consistency::Local => self.stale().await,
+            confirmed => Ok(Self { node: self.node.reading(confirmed), ..self.clone() }),
+        }
     }
 
     /// [`Context::caught_up`] for a report that ends at this moment, and the ledger's calendar.
@@ -233,7 +233,8 @@ impl Context {
         Ok((context, Some(calendar.until_now(at.on(&calendar)?))))
     }
 
-    /// Says that no quorum vouches for what follows, and returns a context whose JSON results say so too.
+    /// Says that no quorum vouches for what follows, and returns a context whose reads are local, and whose JSON
+    /// results say so too.
     pub async fn stale(&self) -> Result<Self, ApiError> {
         let status = self.node.status().await?;
         let cause = match self.node.check_serving().await {
@@ -243,7 +244,7 @@ impl Context {
             _ => format!("{} is at block {}", status.node, status.height),
         };
         note(&format!("possibly stale, and recent payments may be missing: {cause}"));
-        let mut context = self.clone();
+        let mut context = Self { node: self.node.local(), ..self.clone() };
         context.out.stale = true;
         Ok(context)
     }

@@ -2,7 +2,7 @@
 
 use clap::error::ErrorKind;
 use raftbank_api::causes::ErrorCause;
-use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED, codes};
+use raftbank_api::{ApiError, FailKind, UPGRADE_REQUIRED, codes};
 use raftbank_client::Culprit;
 
 /// The hint for a read that found no quorum.
@@ -134,7 +134,6 @@ impl From<ApiError> for Failure {
             codes::BALANCE_DIFFERS => "run bankctl verify, then compare with another node using bankctl diff",
             codes::UNKNOWN_PENDING => "bankctl holds lists the open holds",
             UPGRADE_REQUIRED => "bankctl upgrade shows what each member supports",
-            OLD_CLIENTS => "upgrade or stop them, or override with bankctl upgrade finalize --force",
             codes::ASSET_MISSING => "specify the asset with --asset CODE",
             codes::LAGGING if cause == Some(ErrorCause::NodeBehind) => "retry, or use another node",
             codes::UNREACHABLE if cause == Some(ErrorCause::NoRelay) => {

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftbank_api::StatusReply;
 use raftbank_client::{ApiError, NodeClient};
 use raftbank_frontend::availability::{Verdict, stopped_nodes};
-use raftbank_frontend::members::NodeView;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -18,7 +18,7 @@ const STRAGGLER_WAIT: Duration = Duration::from_millis(500);
 /// What the nodes say.
 pub struct Survey {
     /// The nodes that have responded, in the order of their sockets. All belong to the cluster of the first.
-    pub nodes: Vec<NodeView>,
+    pub nodes: Vec<StatusReply>,
     /// An open client for each of `nodes`.
     pub clients: Vec<NodeClient>,
     /// Whether some node belongs to another cluster.
@@ -46,9 +46,9 @@ impl Survey {
         let silent = (0..sockets.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
         let stopped = stopped_nodes(silent.map(|at| sockets[at].clone()).collect()).await;
         let (_, first) = &responses[0];
-        let cluster = first.status.cluster_id;
-        let has_strangers = responses.iter().any(|(_, node)| node.status.cluster_id != cluster);
-        responses.retain(|(_, node)| node.status.cluster_id == cluster);
+        let cluster = first.cluster_id;
+        let has_strangers = responses.iter().any(|(_, node)| node.cluster_id != cluster);
+        responses.retain(|(_, node)| node.cluster_id == cluster);
         let clients = responses.iter().map(|(at, _)| clients[*at].clone()).collect();
         let nodes: Vec<_> = responses.into_iter().map(|(_, node)| node).collect();
         Ok(Self { verdict: Verdict::of(&nodes, &stopped), nodes, clients, has_strangers })
@@ -56,7 +56,7 @@ impl Survey {
 
     /// The client of the newest leader, or else of one of its followers.
     pub fn closest_to_leader(&self) -> Option<&NodeClient> {
-        let all = self.nodes.iter().map(|node| &node.status).zip(&self.clients);
+        let all = self.nodes.iter().zip(&self.clients);
         let led = all.filter(|(status, _)| status.leader.is_some());
         let best = led.max_by_key(|(status, _)| (status.term, status.leader.as_ref() == Some(&status.node)));
         best.map(|(_, client)| client)
@@ -64,11 +64,11 @@ impl Survey {
 }
 
 /// Asks the nodes concurrently. Returns the responses in order with their positions, or else the first node's error.
-async fn ask_all(clients: &[NodeClient]) -> Result<Vec<(usize, NodeView)>, ApiError> {
+async fn ask_all(clients: &[NodeClient]) -> Result<Vec<(usize, StatusReply)>, ApiError> {
     let mut tasks = JoinSet::new();
     let with_log = false;
     for (at, node) in clients.iter().cloned().enumerate() {
-        tasks.spawn(async move { (at, NodeView::read(&node, with_log).await) });
+        tasks.spawn(async move { (at, if with_log { node.status_with_log().await } else { node.status().await }) });
     }
     let mut results = Vec::new();
     let mut wait = Duration::MAX;

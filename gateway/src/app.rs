@@ -7,10 +7,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raftbank_client::api::{AccountQuery, FailKind};
-use raftbank_client::{AccountPage, ApiError, Calendar, NodeClient, ReadFreshness, RelayClient};
+use raftbank_client::api::{AccountQuery, FailKind, StatusReply};
+use raftbank_client::{AccountPage, ApiError, Calendar, Consistency, NodeClient, RelayClient};
 use raftbank_frontend::availability::{Verdict, stopped_nodes};
-use raftbank_frontend::members::NodeView;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
@@ -118,24 +117,24 @@ impl App {
         Arc::new(Self(Box::new(parts)))
     }
 
-    /// Lets the node catch up with the quorum, if it can. Call it before the read in question.
-    pub async fn try_catch_up(&self) -> ReadFreshness {
+    /// Lets the node catch up with the quorum, if it can. Returns the consistency for the reads that follow.
+    pub async fn try_catch_up(&self) -> Consistency {
         self.read_barrier.pass(self.read_barrier.join(), &self.client).await
     }
 
     /// The verdict of the nodes that have responded, each with its index in `nodes`, and the names of the stopped ones.
-    pub async fn verdict(&self, responses: &[(usize, NodeView)]) -> (Verdict, Vec<String>) {
+    pub async fn verdict(&self, responses: &[(usize, StatusReply)]) -> (Verdict, Vec<String>) {
         let silent = (0..self.nodes.len()).filter(|at| responses.iter().all(|(other, _)| other != at));
         let stopped = stopped_nodes(silent.map(|at| self.nodes[at].0.clone()).collect()).await;
         let mut nodes: Vec<_> = responses.iter().map(|(_, node)| node.clone()).collect();
-        nodes.retain(|node| self.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id));
+        nodes.retain(|node| self.client.cluster().is_none_or(|cluster| cluster == node.cluster_id));
         (Verdict::of(&nodes, &stopped), stopped)
     }
 
     /// The ledger's calendar for a page of the web UI. The status page must open in an outage, so without a prompt
     /// response it is the last one that was read.
     pub async fn calendar(&self) -> Calendar {
-        let read = timeout(CALENDAR_TIMEOUT, self.client.calendar()).await;
+        let read = timeout(CALENDAR_TIMEOUT, self.client.local().calendar()).await;
         let mut last = self.calendar.lock().unwrap_or_else(PoisonError::into_inner);
         if let Ok(Ok(calendar)) = read {
             *last = Some(calendar);

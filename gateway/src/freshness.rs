@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use raftbank_client::{NodeClient, ReadFreshness};
+use raftbank_client::{Consistency, NodeClient};
 use serde::Serialize;
 use tokio::sync::OnceCell;
 
@@ -19,7 +19,7 @@ pub struct ReadBarrier {
 
 /// A quorum check that begins after [`ReadBarrier::join`] has returned it, once someone waits for it.
 #[derive(Clone, Debug, Default)]
-pub struct Check(Arc<OnceCell<ReadFreshness>>);
+pub struct Check(Arc<OnceCell<Consistency>>);
 
 impl ReadBarrier {
     /// Returns a check that covers every write acknowledged before this call.
@@ -28,19 +28,19 @@ impl ReadBarrier {
     }
 
     /// Runs the check, unless another request does. It lets the node catch up, if it can.
-    pub async fn pass(&self, check: Check, client: &NodeClient) -> ReadFreshness {
+    pub async fn pass(&self, check: Check, client: &NodeClient) -> Consistency {
         let run = || async {
             let mut last_height = self.last_height.lock().await;
             // Requests that have arrived already can still join.
             tokio::task::yield_now().await;
             *self.next() = Check::default();
             let freshness = client.try_catch_up().await;
-            let height = freshness.height();
+            let height = if let Consistency::AtLeast(height) = freshness { Some(height) } else { None };
             self.is_quiet.store(height.is_some() && height == *last_height, Ordering::Relaxed);
             *last_height = height;
             freshness
         };
-        check.0.get_or_init(run).await.clone()
+        *check.0.get_or_init(run).await
     }
 
     /// Whether no block was committed between the last two checks. It is only a hint about the next one.

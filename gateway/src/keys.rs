@@ -74,7 +74,7 @@ impl KeyHistory {
     }
 
     async fn read(&self, client: &NodeClient, version: u64) -> Result<(), ApiError> {
-        let keys = client.key_history(|_, _| {}).await?;
+        let keys = client.local().key_history(|_, _| {}).await?;
         self.newest.send_replace(Some((version, Arc::new(keys))));
         Ok(())
     }

@@ -5,10 +5,10 @@ use std::net::Shutdown;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-use raftbank_api::{ApiError, KeysReply, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, Command, Consistency, LeaderRequest, NodeReply, NodeRequest, Query, Requests};
 
 /// The id and the flag before the body of each request and reply.
 const ENVELOPE_BYTES: usize = 9;
@@ -22,7 +22,8 @@ pub struct Tap {
     seen: Arc<Mutex<Vec<String>>>,
     failing: Arc<Mutex<Vec<(&'static str, ApiError)>>>,
     quorum_checks: Arc<AtomicUsize>,
-    claimed_height: Arc<Mutex<Option<u64>>>,
+    /// Requests with this name wait.
+    delayed: Arc<(Mutex<Option<&'static str>>, Condvar)>,
 }
 
 impl Tap {
@@ -33,7 +34,7 @@ impl Tap {
             seen: Arc::default(),
             failing: Arc::default(),
             quorum_checks: Arc::default(),
-            claimed_height: Arc::default(),
+            delayed: Arc::default(),
         };
         let listener = UnixListener::bind(&tap.socket)?;
         let node = node.to_owned();
@@ -48,8 +49,7 @@ impl Tap {
         Ok(tap)
     }
 
-    /// The variant names of the requests since the last call, apart from a gateway's polling. A write counts
-    /// under the same name with and without a condition.
+    /// The variant names of the requests since the last call, apart from a gateway's polling.
     pub fn take(&self) -> Vec<String> {
         let background = ["Watch", "Status", "Diagnose", "Settings"];
         lock(&self.seen).drain(..).filter(|name| !background.contains(&name.as_str())).collect()
@@ -60,21 +60,21 @@ impl Tap {
         self.quorum_checks.swap(0, Ordering::Relaxed)
     }
 
-    /// From now on, tells probes that the quorum has committed this height. A node below it looks like a follower that
-    /// is behind.
-    pub fn claim_committed(&self, height: u64) {
-        *lock(&self.claimed_height) = Some(height);
-    }
-
     /// From now on, answers the requests with these variant names itself.
     pub fn fail(&self, names: &[&'static str], error: &ApiError) {
         lock(&self.failing).extend(names.iter().map(|name| (*name, error.clone())));
     }
 
+    /// From now on, holds back the requests with this name, and those behind them on their connections.
+    pub fn delay(&self, name: &'static str) {
+        *lock(&self.delayed.0) = Some(name);
+    }
+
     /// Forwards all requests again.
     pub fn heal(&self) {
         lock(&self.failing).clear();
-        *lock(&self.claimed_height) = None;
+        *lock(&self.delayed.0) = None;
+        self.delayed.1.notify_all();
     }
 
     fn serve(&self, client: UnixStream, node: UnixStream) -> io::Result<()> {
@@ -100,18 +100,38 @@ impl Tap {
 
     fn inspect(&self, body: &[u8]) -> Option<NodeReply> {
         let request: NodeRequest = raftbank_codec::decode(body, body.len() as u64).ok()?;
-        let name: String = format!("{request:?}").chars().take_while(char::is_ascii_alphabetic).collect();
-        let name = name.trim_end_matches("Unless").to_owned();
+        let name = name_of(&request.command);
         lock(&self.seen).push(name.clone());
-        let is_probe = matches!(request, NodeRequest::Keys { local: false, .. });
-        if is_probe || matches!(request, NodeRequest::Balance { local: false, .. }) {
+        let needs_quorum = match &request.command {
+            Command::Read(_, consistency) | Command::Write(raftbank_api::Write { dry_run: Some(consistency), .. }) => {
+                *consistency == Consistency::Linearizable
+            }
+            command => matches!(command, Command::Leader(LeaderRequest::ReadIndex { .. })),
+        };
+        if needs_quorum {
             self.quorum_checks.fetch_add(1, Ordering::Relaxed);
         }
-        if is_probe && let Some(height) = *lock(&self.claimed_height) {
-            return Some(NodeReply::Keys(KeysReply { height, keys: Vec::new(), next: None }));
-        }
+        let (delayed, changed) = &*self.delayed;
+        drop(changed.wait_while(lock(delayed), |delayed| *delayed == Some(&name)));
         lock(&self.failing).iter().find(|(failing, _)| *failing == name).map(|(_, error)| error.clone().into())
     }
+}
+
+/// The name of a request's innermost variant. A write is `Write`, `Batch` or `DryRun`.
+fn name_of(command: &Command) -> String {
+    let text = match command {
+        Command::Write(raftbank_api::Write { dry_run: Some(_), .. }) => "DryRun".to_owned(),
+        Command::Write(raftbank_api::Write { requests: Requests::Many(_), .. }) => "Batch".to_owned(),
+        Command::Write(_) => "Write".to_owned(),
+        Command::Read(Query::State(query), _) => format!("{query:?}"),
+        Command::Read(Query::Index(query), _) => format!("{query:?}"),
+        Command::Read(Query::Listing(query), _) => format!("{query:?}"),
+        Command::Read(query, _) => format!("{query:?}"),
+        Command::Leader(request) => format!("{request:?}"),
+        Command::Node(query) => format!("{query:?}"),
+        Command::Daemon(request) => format!("{request:?}"),
+    };
+    text.chars().take_while(char::is_ascii_alphabetic).collect()
 }
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {

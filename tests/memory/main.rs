@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftbank_api::{
-    AccountsReply, NodeReply, NodeRequest, PartitionCommand, PartitionReply, RelayReply, RelayRequest, ValueReply,
+    AccountsReply, Consistency, NodeReply, NodeRequest, PartitionCommand, PartitionReply, RelayReply, RelayRequest,
+    StateQuery, ValueReply, Write,
 };
 use raftbank_codec::{decode, encode};
 use raftbank_ledger::{
@@ -143,8 +144,12 @@ fn measurement_detects_a_greedy_decoder() {
 fn requests_and_replies() {
     let set = PartitionCommand::Set { groups: "n1,n2/n3".into(), for_ms: Some(7) };
     for message in [
-        NodeRequest::Write { request: request().encode(), by: "ann".into(), timeout_ms: 5 },
-        NodeRequest::Balance { account: "alice".into(), local: false, timeout_ms: 5 },
+        NodeRequest::from(Write { by: "ann".into(), ..Write::one(request().encode()) }).within(5),
+        NodeRequest::read(
+            StateQuery::Account { account: "alice".into(), with_metadata: false },
+            Consistency::Linearizable,
+        )
+        .within(5),
     ] {
         assert_bounded("request", &encode(&message), |bytes| drop(decode::<NodeRequest>(bytes, LIMIT_BYTES)));
     }
@@ -181,7 +186,7 @@ fn frames_between_nodes() {
     for bytes in [
         envelope(Body::Forward {
             call,
-            request: NodeRequest::Write { request: request().encode(), by: "ann".into(), timeout_ms: 5 },
+            request: NodeRequest::from(Write { by: "ann".into(), ..Write::one(request().encode()) }).within(5),
         }),
         envelope(Body::Answer { call, reply: Some(accounts) }),
         [vec![1; 16], append].concat(),

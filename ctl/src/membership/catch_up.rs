@@ -6,7 +6,6 @@ use raftbank_api::catch_up::{CatchUp, Sample};
 use raftbank_api::member_health::Condition;
 use raftbank_api::{FailKind, MemberPart, MemberStatus, StatusReply};
 use raftbank_client::NodeClient;
-use raftbank_frontend::members::leader_report;
 use raftbank_ledger::NodeName;
 use tokio::time::{Instant, sleep};
 
@@ -90,7 +89,7 @@ async fn wait<F: Future<Output = Result<StatusReply, Failure>>>(
 /// Asks the leader whether the member works. If the leader does not say, a member works once it votes or has reached
 /// `goal_height`.
 async fn condition(node: &NodeClient, new: &MemberStatus, goal_height: u64) -> Result<Condition, Failure> {
-    Ok(match leader_report(node).await? {
+    Ok(match node.status().await?.consensus.report {
         Some(report) => report.member(new.number).map_or(Condition::Unreachable, |health| health.condition),
         None if new.part == MemberPart::Voter || new.height >= goal_height => Condition::Working,
         None => Condition::Behind,

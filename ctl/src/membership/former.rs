@@ -53,7 +53,7 @@ pub async fn voted(node: &NodeClient, status: &StatusReply, name: &NodeName) -> 
     let votes_in = |members: &Members| members.named(name).map(|(_, member)| member.role != MemberRole::Learner);
     // A name can be used again, so the highest block counts.
     let mut last_seen = votes_in(&founders(node).await?).map(|votes| (0, votes));
-    for proof in node.voters(progress("blocks")).await? {
+    for proof in node.local().voters(progress("blocks")).await? {
         let proof = VotersProof::parse(&proof).map_err(|error| Failure::internal(error.to_string()))?;
         last_seen = last_seen.max(votes_in(&proof.members).map(|votes| (proof.header.height, votes)));
     }

@@ -4,7 +4,6 @@
 
 use raftbank_api::{ApiError, StatusReply, codes};
 use raftbank_client::NodeClient;
-use raftbank_frontend::members::{check_members, leader_report};
 use raftbank_frontend::replacement::{Seat, seats};
 use raftbank_ledger::NodeName;
 
@@ -18,14 +17,14 @@ pub async fn leader_status(node: &NodeClient) -> Result<StatusReply, Failure> {
 
 /// Returns the members in the leader's status, after the leader has probed which of them work.
 pub async fn checked_seats(node: &NodeClient, status: &StatusReply) -> Result<Vec<Seat>, Failure> {
-    let report = check_members(node).await.map_err(without_leader)?;
+    let report = node.check_members().await.map_err(without_leader)?.consensus.report;
     Ok(seats(status, report.as_ref()))
 }
 
 /// Returns the members as the local node knows them. It needs no quorum, and so works on a node that was removed.
 pub async fn known_seats(node: &NodeClient) -> Result<Vec<Seat>, Failure> {
     let status = node.status().await?;
-    Ok(seats(&status, leader_report(node).await?.as_ref()))
+    Ok(seats(&status, status.consensus.report.as_ref()))
 }
 
 /// The read is the first step of a change, so it fails with the code that the change would get.

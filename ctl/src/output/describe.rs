@@ -206,7 +206,7 @@ pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, Ap
     let ids: Vec<_> = rows.iter().flat_map(placed).map(|id| id.to_string()).collect();
     let mut holds = BTreeMap::new();
     for ids in ids.chunks(HELD_ROWS_MAX) {
-        holds.extend(node.held_by_id(ids.to_vec()).await?.rows);
+        holds.extend(node.local().held_by_id(ids.to_vec()).await?.rows);
     }
     let state =
         |row: &Moved| match placed(row).iter().filter_map(|id| holds.get(id)).map(hold_state).collect::<Vec<_>>() {

@@ -31,7 +31,7 @@ pub trait Lookup: Sync {
 
 impl Lookup for NodeClient {
     async fn assets(&self, of: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
-        Self::assets(self, of).await
+        Self::assets(&self.local(), of).await
     }
 
     async fn asset_of(&self, from: &Account, to: &Account) -> Result<Asset, ApiError> {
@@ -39,7 +39,7 @@ impl Lookup for NodeClient {
     }
 
     async fn time_zone(&self) -> Result<Option<String>, ApiError> {
-        Ok(self.calendar().await?.time_zone().map(str::to_owned))
+        Ok(self.local().calendar().await?.time_zone().map(str::to_owned))
     }
 
     async fn has_id(&self, id: &str) -> bool {

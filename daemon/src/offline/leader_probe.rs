@@ -222,8 +222,8 @@ impl Probe {
 /// Returns what the sender says about itself, if a decrypted frame contains a beacon.
 fn announcement_in(frame: Vec<u8>) -> Option<(Standing, Option<LogEnd>)> {
     for message in unpack(frame)? {
-        if let Ok(Envelope { body: Body::Beacon { height, software, .. }, .. }) = Envelope::decode(&message) {
-            return Some((Standing::announced(&software, height)?, LogEnd::announced(&software, height)));
+        if let Ok(Envelope { body: Body::Beacon(beacon), .. }) = Envelope::decode(&message) {
+            return Some((beacon.standing, beacon.log_end));
         }
     }
     None

@@ -261,10 +261,6 @@ impl EventLoop {
             self.driver.tick(now(self.runtime.started));
             self.runtime.disk.submit();
         }
-        // Update the count before any status request reads it.
-        if let Some(event) = self.runtime.clients.old_clients() {
-            self.driver.push(event);
-        }
         match wakeup {
             Wakeup::Due => {}
             Wakeup::Worker(event) => self.on_worker_event(event)?,

@@ -24,10 +24,8 @@ const TEXT_BYTES_MAX: usize = 1_000;
 pub fn annotate(reply: &mut NodeReply, paths: &Paths, node: &Node) {
     // Root causes come first.
     let prepend = |findings: &mut Vec<Finding>| drop(findings.splice(0..0, active(paths, node)));
-    if let Some(status) = reply.status_mut() {
-        prepend(&mut status.findings);
-    }
     match reply {
+        NodeReply::Status(status) => prepend(&mut status.findings),
         NodeReply::Diagnosis(diagnosis) => prepend(&mut diagnosis.findings),
         NodeReply::Failed(error) if injected::may_cause(error.kind, &error.code) => {
             injected::mention(&mut error.message, &active(paths, node));

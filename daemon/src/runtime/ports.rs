@@ -156,7 +156,7 @@ impl Ports for Runtime {
                 relay.software = software;
             }
         }
-        if let Some(status) = reply.status_mut() {
+        if let NodeReply::Status(status) = &mut reply {
             status.findings.extend(self.relay_findings());
             status.findings.extend(self.scrubber.history_findings());
             // A diagnosis has the figures instead, which `doctor` judges itself.

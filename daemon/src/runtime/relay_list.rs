@@ -8,8 +8,7 @@ use std::time::Instant;
 
 use raftbank_api::causes::RelayRefusal;
 use raftbank_api::relay_list::{LISTED_MAX, PORTABLE_MAX};
-use raftbank_api::route::RelayListRequest;
-use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection};
+use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection, RelayListRequest};
 use raftbank_consensus::NodeId;
 use raftbank_node::relay_list::{Configured, Known, RelayAction, RelayPolicy};
 use raftbank_node::{LinkChange, Node};

@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use raftbank_api::{Finding, MaintenanceReply, Scrub, StorageReply};
+use raftbank_api::{Finding, Scrub, StorageReply};
 use raftbank_store::{ScrubPosition, SledReader, StoreError, of_index};
 
 use super::repair::{self, Obstacle, Repairer};
@@ -115,17 +115,6 @@ impl Scrubber {
         lock(&self.health).obstacle.clone()
     }
 
-    /// Returns the repairs, the backup schedule and the reserve. Reads the disk.
-    pub fn maintenance(&self) -> Result<MaintenanceReply, StoreError> {
-        let dir = &self.data_dir;
-        let mut reply = MaintenanceReply::default();
-        reply.repairs = self.reader.repairs().map_or(0, |repairs| repairs.count);
-        reply.backup_interval_ms = last_backup::interval_ms(dir);
-        reply.device = dir.metadata().map_err(|error| StoreError::io("reading", dir, error))?.dev();
-        reply.reserve_bytes = space::reserve_bytes(dir, self.range_bytes);
-        Ok(reply)
-    }
-
     /// The directory that is scrubbed.
     pub fn data_dir(&self) -> &Path {
         &self.data_dir
@@ -133,6 +122,7 @@ impl Scrubber {
 
     /// Returns the usage of the data directory. Reads the disk.
     pub fn status(&self) -> Result<StorageReply, StoreError> {
+        let dir = &self.data_dir;
         let (ranges, log_bytes) = self.reader.log_usage();
         let index = self.reader.index().usage().map_err(of_index)?;
         Ok(StorageReply {
@@ -141,7 +131,12 @@ impl Scrubber {
             segments: index.segments,
             index_bytes: index.bytes,
             snapshot_height: index.snapshot,
-            last_backup: last_backup::read(&self.data_dir),
+            last_backup: last_backup::read(dir),
+            backup_interval_ms: last_backup::interval_ms(dir),
+            backup_verification: last_backup::read_verification(dir),
+            repairs: self.reader.repairs().map_or(0, |repairs| repairs.count),
+            device: dir.metadata().map_err(|error| StoreError::io("reading", dir, error))?.dev(),
+            reserve_bytes: space::reserve_bytes(dir, self.range_bytes),
             ..lock(&self.status).clone()
         })
     }

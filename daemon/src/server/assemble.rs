@@ -24,10 +24,8 @@ use raftbank_wire::server::{self as socket, BindError, Bound, ServerConfig};
 use raftbank_wire::user_names::UserNames;
 use tokio::sync::{Semaphore, mpsc, watch};
 
-use crate::SOFTWARE;
 use crate::config::Config;
 use crate::failure::of_store;
-use crate::random;
 use crate::runtime::clients::rights::{self, Rights};
 use crate::runtime::clients::workers::{BLOCKING_THREADS_MAX, Workers};
 use crate::runtime::clients::{Clients, JoinSettings};
@@ -45,6 +43,7 @@ use crate::runtime::scrub::Scrubber;
 use crate::runtime::space::SpaceMonitor;
 use crate::runtime::supervisor::Supervisor;
 use crate::runtime::{WorkerEvent, clock, event_loop, verification};
+use crate::{SOFTWARE, random};
 
 /// The capacity of the queue of client requests.
 const INCOMING_MAX: usize = 1_024;
@@ -105,7 +104,7 @@ pub async fn run_node(
         .map_err(Failure::io("starting the verification thread"))?;
     let workers = Workers::new(reader.clone(), scrubber.clone(), cpu_budget.clone(), node.state(), to_loop.clone());
     let rights = Rights::new(config.node.gateways);
-    let clients = Clients::new(workers, JoinSettings { secret, genesis }, rights, server.old_clients());
+    let clients = Clients::new(workers, JoinSettings { secret, genesis }, rights);
 
     let runtime = Runtime {
         node,

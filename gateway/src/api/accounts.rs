@@ -10,7 +10,7 @@ use raftbank_client::api::{AccountQuery, When};
 use raftbank_client::bodies::{
     AccountBody, AccountsBody, Amount, BalanceBody, BalanceThenBody, NewMetadata, NewStep, PostingBody,
 };
-use raftbank_client::{AccountPage, Form, ReportPrefix, ScanAt, TrialBalance, account, prefix};
+use raftbank_client::{AccountPage, Form, ReportPrefix, TrialBalance, account, prefix};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -161,11 +161,10 @@ async fn accounts_at(
 ) -> Result<AccountPage, Problem> {
     let client = caller.client();
     let _permit = caller.long_read().await?;
-    client.catch_up().await?;
     let mut rows = Vec::new();
     let mut more = 0;
     let scan = client.scan_accounts(
-        ScanAt::Past(at),
+        Some(at),
         |_, _| {},
         |row| {
             let name = row.account.as_str();
@@ -205,7 +204,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
         return Ok(json(&body, None));
     };
     let _turn = caller.short_read().await?;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     let (state, height) = client.balance_then(&account, at, |_, _| {}).await.map_err(lookup)?;
     Ok(json(&BalanceThenBody { account: AccountBody::new(&account, &state), height }, None))
 }

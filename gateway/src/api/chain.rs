@@ -84,7 +84,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     if from > head {
         return Ok(json(&page, Some(permit)));
     }
-    let mut blocks = client.blocks(from, Some(When::Height(last.min(head)))).await?;
+    let mut blocks = client.local().blocks(from, Some(When::Height(last.min(head)))).await?;
     while let Some(block) = blocks.next().await? {
         requests += block.entries.len();
         page.blocks.push(BlockBody::from(&block));
@@ -107,7 +107,7 @@ async fn block(caller: Caller, Checked(Path(Height(height))): Checked<Path<Heigh
     let permit = caller.large()?;
     let client = caller.client();
     reach(&client, height).await?;
-    let block = client.block(height).await;
+    let block = client.local().block(height).await;
     Ok(json(&BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?), Some(permit)))
 }
 
@@ -115,10 +115,8 @@ async fn block(caller: Caller, Checked(Path(Height(height))): Checked<Path<Heigh
 /// ends. Fails at a forked or fenced node.
 pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Problem> {
     client.check_serving().await?;
-    if client.status().await?.height < wanted {
-        client.catch_up().await?;
-    }
-    Ok(client.status().await?.height)
+    let height = client.status().await?.height;
+    Ok(if height < wanted { client.caught_up_height().await? } else { height })
 }
 
 /// Get a request.
@@ -130,7 +128,7 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
     responses((status = 200, description = "The request and its outcome.", body = RequestSchema), Lookups))]
 async fn request(State(app): State<Arc<App>>, caller: Caller, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress, freshness) = shown_now(&app, &caller, &id).await?;
-    let client = caller.client();
+    let client = caller.client().reading(freshness);
     let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
     let mut lines = visible_lines(&caller, &row);
     retain_lines_of(&id, &row.entry.request.id, &mut lines);
@@ -195,7 +193,6 @@ impl ToSchema for RequestSchema {
     responses((status = 200, description = "The assets; empty if the ledger has none.", body = AssetsBody), Problems))]
 async fn assets(caller: Caller) -> Result<Json<AssetsBody>, Problem> {
     let client = caller.client();
-    client.catch_up().await?;
     let (assets, _) = client.assets(&[]).await?;
     Ok(Json(AssetsBody::from(&assets)))
 }

@@ -204,7 +204,7 @@ struct PeriodBody {
 async fn period(caller: Caller) -> Result<Json<PeriodBody>, Problem> {
     let client = caller.client();
     let day = client.closed_through(false).await?;
-    let calendar = client.calendar().await?;
+    let calendar = client.local().calendar().await?;
     Ok(Json(PeriodBody {
         closed_through: day.map(|day| day.to_string()),
         time_zone: calendar.time_zone().map(str::to_owned),

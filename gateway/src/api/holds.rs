@@ -188,7 +188,7 @@ pub async fn open_holds(
 ) -> Result<Held, Problem> {
     let client = caller.client();
     let rights = &caller.token.rights;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     loop {
         let page = client.held(of.map(ToString::to_string), after).await;
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;

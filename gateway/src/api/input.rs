@@ -228,7 +228,7 @@ pub async fn span(caller: &Caller, from: Option<&str>, to: Option<&str>) -> Resu
 async fn span_and_calendar(caller: &Caller, from: Option<&str>, to: Option<&str>) -> Result<(Span, Calendar), Problem> {
     let mut calendar = Calendar::default();
     if span_on(&calendar, from, to)?.is_of_days() {
-        calendar = caller.client().calendar().await?;
+        calendar = caller.client().local().calendar().await?;
     }
     Ok((span_on(&calendar, from, to)?, calendar))
 }

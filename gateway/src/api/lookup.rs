@@ -4,16 +4,15 @@
 
 use raftbank_client::api::{FailKind, codes};
 use raftbank_client::ledger::{EntryLine, Outcome, Pending, Request, RequestId};
-use raftbank_client::{ApiError, Found, Moved, PaymentDetails, ReadFreshness, RequestDetails, Shown, request_id};
+use raftbank_client::{
+    ApiError, Consistency, Found, Moved, NodeClient, PaymentDetails, RequestDetails, Shown, request_id,
+};
 use raftbank_frontend::payment::Progress;
 
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
 use crate::rights::Denied;
-
-/// The most quorum checks that [`settle`] makes. It needs another only after a failover.
-const CHECKS_MAX: u32 = 3;
 
 /// A request that the caller may see, without the parts that it may not.
 ///
@@ -30,9 +29,8 @@ pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
 /// # Errors
 /// As [`found`].
 pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
-    let client = caller.client();
-    let read = || async {
-        let found = client.local_entry(id).await?;
+    let read = |client: NodeClient| async move {
+        let found = client.look_up_entry(id).await?;
         Ok((visibility(caller, id, &found).await?, found))
     };
     settle(caller, id, None, read).await
@@ -43,10 +41,10 @@ pub async fn unredacted(caller: &Caller, id: &RequestId) -> Result<Found, Proble
 ///
 /// # Errors
 /// As [`found`].
-pub async fn shown(caller: &Caller, id: &str, freshness: Option<&ReadFreshness>) -> Result<(Shown, Progress), Problem> {
+pub async fn shown(caller: &Caller, id: &str, freshness: Option<Consistency>) -> Result<(Shown, Progress), Problem> {
     let id = request_id(id)?;
     let _turn = caller.short_read().await?;
-    let details = settle(caller, &id, freshness, || local_details(caller, &id)).await?;
+    let details = settle(caller, &id, freshness, |client| read_details(caller, client, &id)).await?;
     show(caller, details).await
 }
 
@@ -57,16 +55,15 @@ pub async fn shown(caller: &Caller, id: &str, freshness: Option<&ReadFreshness>)
 ///
 /// # Errors
 /// As [`found`].
-pub async fn shown_now(app: &App, caller: &Caller, id: &str) -> Result<(Shown, Progress, ReadFreshness), Problem> {
+pub async fn shown_now(app: &App, caller: &Caller, id: &str) -> Result<(Shown, Progress, Consistency), Problem> {
     let id = request_id(id)?;
     let check = app.read_barrier.join();
-    let connection = app.client.connection_number();
     let early = if app.read_barrier.is_quiet() { early_details(caller, &id).await? } else { None };
     let freshness = app.read_barrier.pass(check, &app.client).await;
     let _turn = caller.short_read().await?;
     let details = match early {
-        Some(details) if freshness.covers(connection, &details) => details,
-        _ => settle(caller, &id, Some(&freshness), || local_details(caller, &id)).await?,
+        Some(details) if !freshness.is_stale() && !freshness.needs_quorum(details.height) => details,
+        _ => settle(caller, &id, Some(freshness), |client| read_details(caller, client, &id)).await?,
     };
     let (shown, progress) = show(caller, details).await?;
     Ok((shown, progress, freshness))
@@ -75,15 +72,19 @@ pub async fn shown_now(app: &App, caller: &Caller, id: &str) -> Result<(Shown, P
 /// `None` for a foreign id as for an unused one, so that both take the same path afterwards.
 async fn early_details(caller: &Caller, id: &RequestId) -> Result<Option<RequestDetails>, Problem> {
     let _turn = caller.short_read().await?;
-    match local_details(caller, id).await {
+    match read_details(caller, caller.client().local(), id).await {
         Ok((Visibility::Visible, details)) => Ok(Some(details)),
         Err(error) if !is_absence(&error) => Err(Problem::from(error).of_lookup()),
         _ => Ok(None),
     }
 }
 
-async fn local_details(caller: &Caller, id: &RequestId) -> Result<(Visibility, RequestDetails), ApiError> {
-    let details = caller.client().local_details(id).await?;
+async fn read_details(
+    caller: &Caller,
+    client: NodeClient,
+    id: &RequestId,
+) -> Result<(Visibility, RequestDetails), ApiError> {
+    let details = client.details(id).await?;
     Ok((visibility(caller, id, &details.found).await?, details))
 }
 
@@ -99,14 +100,14 @@ async fn show(caller: &Caller, details: RequestDetails) -> Result<(Shown, Progre
 ///
 /// # Errors
 /// As [`found`].
-pub async fn payment(caller: &Caller, id: &str, freshness: Option<&ReadFreshness>) -> Result<PaymentDetails, Problem> {
+pub async fn payment(caller: &Caller, id: &str, freshness: Option<Consistency>) -> Result<PaymentDetails, Problem> {
     let id = request_id(id)?;
-    let client = caller.client();
     let rights = &caller.token.rights;
-    let patterns = rights.patterns();
+    let patterns = &rights.patterns();
+    let id = &id;
     let _turn = caller.short_read().await?;
-    let read = || async {
-        let mut payment = client.local_payment(&id, &patterns).await?;
+    let read = |client: NodeClient| async move {
+        let mut payment = client.payment(id, patterns).await?;
         for row in payment.related.iter_mut().chain([&mut payment.request]) {
             rights.redact_control(&mut row.entry.request);
         }
@@ -115,12 +116,12 @@ pub async fn payment(caller: &Caller, id: &str, freshness: Option<&ReadFreshness
             Access::ByRow => Visibility::of(rights.sees_row(&payment.request)),
             Access::ByEntry => {
                 let hold = payment.hold.as_ref().and_then(|hold| payment.holds.get(hold));
-                Visibility::of(caller.sees_entry(&id, &payment.found.entry, hold.cloned()))
+                Visibility::of(caller.sees_entry(id, &payment.found.entry, hold.cloned()))
             }
         };
         Ok((visibility, payment))
     };
-    let mut payment = settle(caller, &id, freshness, read).await?;
+    let mut payment = settle(caller, id, freshness, read).await?;
     rights.redact_drawn_parts(&payment.found.entry.request, &mut payment.refundable);
     Ok(payment)
 }
@@ -141,15 +142,14 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
 async fn settle<T, F: Future<Output = Result<(Visibility, T), ApiError>>>(
     caller: &Caller,
     id: &RequestId,
-    freshness: Option<&ReadFreshness>,
-    read: impl Fn() -> F,
+    freshness: Option<Consistency>,
+    read: impl Fn(NodeClient) -> F,
 ) -> Result<T, Problem> {
     let denial =
         || Problem::from(Denied::Id(format!("request {id} does not exist, or your token has no access to it")));
-    let mut freshness = freshness.cloned();
-    let mut checks = 0;
+    let mut consistency = freshness.unwrap_or(caller.consistency).without_quorum();
     loop {
-        let problem = match read().await {
+        let problem = match read(caller.client().reading(consistency)).await {
             Ok((Visibility::Visible, found)) => return Ok(found),
             Ok((Visibility::Foreign, _)) if caller.may_learn_is_unused(id) => return Err(denial()),
             Ok((Visibility::Foreign | Visibility::HoldMissing, _)) => denial(),
@@ -157,15 +157,10 @@ async fn settle<T, F: Future<Output = Result<(Visibility, T), ApiError>>>(
             Err(error) if is_absence(&error) => Problem::from(error).of_lookup(),
             Err(error) => return Err(Problem::from(error).of_lookup()),
         };
-        if freshness.is_some_and(|freshness| !freshness.is_stale()) {
+        if !consistency.is_stale() {
             return Err(problem);
         }
-        if checks == CHECKS_MAX {
-            let why = "the gateway keeps losing its connection to the nodes; retry later";
-            return Err(ApiError::new(FailKind::NotExecuted, "unreachable", why).into());
-        }
-        checks += 1;
-        freshness = Some(caller.client().confirm_freshness().await?);
+        consistency = Consistency::AtLeast(caller.client().caught_up_height().await?);
     }
 }
 
@@ -201,7 +196,7 @@ async fn visibility(caller: &Caller, id: &RequestId, found: &Found) -> Result<Vi
             let Some(hold_id) = found.entry.request.operation.ended_hold_of_single_verb() else {
                 return Ok(Visibility::of(caller.sees_entry(id, &found.entry, None)));
             };
-            let hold = local_hold(caller, hold_id).await?;
+            let hold = read_hold(&caller.client().local(), hold_id).await?;
             let otherwise = if hold.is_some() { Visibility::Foreign } else { Visibility::HoldMissing };
             Ok(if caller.sees_entry(id, &found.entry, hold) { Visibility::Visible } else { otherwise })
         }
@@ -232,16 +227,15 @@ fn access(caller: &Caller, found: &Found) -> Access {
 /// call it only for a request that the caller has access to.
 pub(super) async fn ended_hold(caller: &Caller, request: &Request) -> Result<Option<Pending>, Problem> {
     let Some(id) = request.operation.ended_hold_of_single_verb() else { return Ok(None) };
-    if let Some(hold) = local_hold(caller, id).await? {
+    if let Some(hold) = read_hold(&caller.client().local(), id).await? {
         return Ok(Some(hold));
     }
     // Only an up-to-date node can tell that a hold does not exist.
-    caller.client().catch_up().await?;
-    Ok(local_hold(caller, id).await?)
+    Ok(read_hold(&caller.client(), id).await?)
 }
 
-async fn local_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, ApiError> {
-    let mut held = caller.client().held_by_id(vec![id.to_string()]).await?;
+async fn read_hold(client: &NodeClient, id: &RequestId) -> Result<Option<Pending>, ApiError> {
+    let mut held = client.held_by_id(vec![id.to_string()]).await?;
     Ok(held.rows.pop().map(|(_, pending)| pending))
 }
 

@@ -114,7 +114,7 @@ pub async fn balance_proof(
     let _permit = caller.long_read().await?;
     if let Some(height) = at {
         reach(&client, height).await?;
-        let block = client.block_prefix(height).await.map_err(|error| Problem::from(error).of_lookup())?;
+        let block = client.local().block_prefix(height).await.map_err(|error| Problem::from(error).of_lookup())?;
         if !rights.sees_all() {
             caller.see_blinded(&block)?;
         }

@@ -108,7 +108,7 @@ async fn accounts_with_receipts(caller: &Caller, found: &Found) -> Result<Vec<Ac
     let client = caller.client();
     let _turn = caller.short_read().await?;
     // A header alone does not tell feature level 4 from 3.
-    if client.current(|| client.block_prefix(block.header.height)).await?.movement_root().is_none() {
+    if client.block_prefix(block.header.height).await?.movement_root().is_none() {
         return Ok(Vec::new());
     }
     let hold = ended_hold(caller, &entry.request).await?;

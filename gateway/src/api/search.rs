@@ -104,7 +104,7 @@ async fn search(
     let query = Criteria::of(pairs)?.query(&caller).await?;
     let permit = caller.large()?;
     let SearchPage { rows, end } = find(&caller, query).await?;
-    let calendar = caller.client().calendar().await?;
+    let calendar = caller.client().local().calendar().await?;
     let results = SearchResults {
         requests: rows.iter().map(|row| SearchHit::new(row, &caller.token, &calendar)).collect(),
         next: end.next.map(|(height, index)| Position { height, index }.to_string()),
@@ -125,7 +125,7 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
         caller.see(&account(name)?)?;
     }
     let _permit = caller.long_read().await?;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     query.account = query.account.or_else(|| rights.only_account().map(str::to_owned));
     if rights.sees_all() {
         return Ok(client.search(query).await?);

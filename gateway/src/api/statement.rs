@@ -75,7 +75,7 @@ async fn statement(
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
     let client = caller.client();
     let permit = caller.long_read().await?;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     let page = client.statement_page(account, span, query.after.as_deref(), limit).await;
     let StatementPage { header, mut postings, next } = page.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut postings);
@@ -103,7 +103,7 @@ async fn whole(caller: Caller, account: Account, span: Span) -> Result<Response,
 /// The caller may not read the account, it does not exist, too many downloads are in flight, or no node responds.
 pub async fn csv(caller: Caller, account: Account, span: Span) -> Result<Response, Problem> {
     let (download, postings) = open(caller, account, span).await?;
-    let calendar = download.caller().client().calendar().await?;
+    let calendar = download.caller().client().local().calendar().await?;
     let end = calendar.bounds(span).1;
     let StatementHeader { asset, opening, closing, .. } = *postings.header();
     let mut writer = CsvWriter::new(Audience::Spreadsheet, postings.has_metadata().await?).in_zone_of(calendar);
@@ -121,7 +121,7 @@ async fn open(caller: Caller, account: Account, span: Span) -> Result<(Download,
     caller.see(&account)?;
     let client = caller.client();
     let download = Download::admit(caller)?;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     let postings = client.postings_stream(account, span, PostingFilter::Movements).await;
     Ok((download, postings.map_err(|error| Problem::from(error).of_lookup())?))
 }

@@ -93,7 +93,7 @@ async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverP
     let limit = limit(query.limit, ROWS_MAX, ROWS_MAX)?;
     let client = caller.client();
     let permit = caller.long_read().await?;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     let calendar = client.calendar().await?;
     let span = span_on(&calendar, query.from.as_deref(), query.to.as_deref())?;
     let group = query.group.unwrap_or_default();

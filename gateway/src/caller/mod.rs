@@ -2,6 +2,7 @@
 
 mod writes;
 
+use raftbank_client::Consistency;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -29,6 +30,8 @@ pub struct Peer(pub IpAddr);
 pub struct Caller {
     /// The token.
     pub token: Arc<Token>,
+    /// Linearizable, unless a quorum check of this request already covers its reads.
+    pub consistency: Consistency,
     app: Arc<App>,
     /// Released with the response.
     _permit: Permit<Author>,
@@ -83,13 +86,14 @@ impl Caller {
         let permit = app.limits.begin(&token.name);
         let permit =
             permit.ok_or_else(|| too_many("this token exceeded its rate limit or has too many requests in flight"))?;
-        Ok(Self { token, app: Arc::clone(app), _permit: permit })
+        Ok(Self { token, consistency: Consistency::Linearizable, app: Arc::clone(app), _permit: permit })
     }
 
     /// A client that acts on behalf of this token. The leader refuses its writes once the secret is revoked, even if
     /// this gateway has not heard of that.
     pub fn client(&self) -> NodeClient {
-        self.app.client.on_behalf_of(self.token.name.as_str()).unless(self.token.revoked_key().as_bytes())
+        let client = self.app.client.reading(self.consistency);
+        client.on_behalf_of(self.token.name.as_str()).unless(self.token.revoked_key().as_bytes())
     }
 
     /// Waits for the token's turn to run a short read. Keep it until the read is complete, and take no second one.

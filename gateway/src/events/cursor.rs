@@ -83,13 +83,7 @@ impl Start {
                 position.height
             )));
         }
-        let block = match client.block(position.height).await {
-            Ok(block) => block,
-            Err(_) => {
-                client.catch_up().await?;
-                client.block(position.height).await?
-            }
-        };
+        let block = client.block(position.height).await?;
         let hash = block.hash();
         if stated.is_some_and(|stated| stated != hash) {
             return Err(unknown(&format!("block {} is not the block that the cursor is from", position.height)));

@@ -59,7 +59,7 @@ impl Feed {
     /// Creates an idle feed for the nodes at these sockets.
     pub fn new(client: &NodeClient, sockets: &[PathBuf]) -> Arc<Self> {
         Arc::new(Self {
-            nodes: sockets.iter().map(|socket| client.sibling(socket, TIMEOUT)).collect(),
+            nodes: sockets.iter().map(|socket| client.sibling(socket, TIMEOUT).local()).collect(),
             preferred: AtomicUsize::new(0),
             heights: sockets.iter().map(|_| AtomicU64::new(0)).collect(),
             head: watch::Sender::new(0),

@@ -68,7 +68,7 @@ async fn ready(State(app): State<Arc<App>>, Query(params): Query<ReadyParams>) -
 /// reached the quorum's height. It also shares that route's connection, so a failover here moves all requests.
 async fn read_balance(client: &NodeClient) -> Result<u64, ApiError> {
     let begun = Instant::now();
-    let (assets, _) = client.within(READY_TIMEOUT).assets(&[]).await?;
+    let (assets, _) = client.within(READY_TIMEOUT).local().assets(&[]).await?;
     let world = Account::world(assets.iter().next().unwrap_or(Asset::NONE));
     let left = READY_TIMEOUT.saturating_sub(begun.elapsed());
     Ok(client.within(left).account_details(&world, false).await?.balance.height)

@@ -145,8 +145,7 @@ impl Follower {
     }
 
     async fn catch_up(&self) -> Result<(), ApiError> {
-        self.client.caught_up_height().await?;
-        self.poll(&self.client).await.map(drop)
+        self.poll(&self.client.catch_up().await?).await.map(drop)
     }
 
     /// Fails only if every node does.
@@ -157,6 +156,7 @@ impl Follower {
 
     /// Returns the version of the node's settings, if it is current.
     async fn poll(&self, node: &NodeClient) -> Result<Option<u64>, ApiError> {
+        let node = &node.local();
         let reply = node.settings_version().await?;
         let version = reply.version;
         let is_current = reply.is_current || reply.level < LEVEL_SETTINGS;
@@ -183,7 +183,7 @@ impl Follower {
         if !is_behind() {
             return Ok(());
         }
-        let settings = node.within(READ_TIMEOUT).settings().await?;
+        let settings = node.within(READ_TIMEOUT).local().settings().await?;
         // After a failover, they may come from a node that lags.
         if self.progress().version >= Some(settings.version) {
             return Ok(());

@@ -34,12 +34,11 @@ impl Node {
 
     /// The tokens in this node's state, however old that is.
     pub async fn local_tokens(&self) -> Result<ChainTokens, ApiError> {
-        Ok(ChainTokens::of(&self.0.within(LOCAL_TIMEOUT).settings().await?.rows))
+        Ok(ChainTokens::of(&self.0.within(LOCAL_TIMEOUT).local().settings().await?.rows))
     }
 
     /// The tokens after every acknowledged change.
     pub async fn tokens(&self) -> Result<ChainTokens, ApiError> {
-        self.0.caught_up_height().await?;
         let settings = self.0.settings().await?;
         if settings.level < LEVEL_SETTINGS {
             let message = format!(
@@ -78,7 +77,7 @@ impl Node {
 
     /// Whether the cluster's feature level is known to be too low for tokens.
     pub async fn lacks_settings(&self) -> bool {
-        let local = self.0.within(LOCAL_TIMEOUT).settings_version().await;
+        let local = self.0.within(LOCAL_TIMEOUT).local().settings_version().await;
         // A node that lags may have a lower level than the cluster.
         local.is_ok_and(|reply| reply.level < LEVEL_SETTINGS)
             && self.tokens().await.is_err_and(|error| error.code == UPGRADE_REQUIRED)
@@ -86,7 +85,7 @@ impl Node {
 
     /// Whether this node is known to be the only member.
     pub async fn is_sole_member(&self) -> bool {
-        self.0.within(LOCAL_TIMEOUT).status().await.is_ok_and(|status| status.members.len() == 1)
+        self.0.within(LOCAL_TIMEOUT).local().status().await.is_ok_and(|status| status.members.len() == 1)
     }
 
     /// A warning about the members that lack the changes so far.
@@ -103,7 +102,7 @@ impl Node {
     }
 
     async fn members_behind(&self) -> Result<Vec<String>, ApiError> {
-        let height = self.0.settings_version().await?.version;
+        let height = self.0.local().settings_version().await?.version;
         let deadline = Instant::now() + SPREAD_WAIT;
         loop {
             let members = self.0.leader_status().await?.members.into_iter();

@@ -203,7 +203,7 @@ async fn follow_voters(client: &NodeClient, keys: &mut Keys) -> Result<(), Strin
     let voters = client.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
     check_cluster(keys, &voters)?;
     if voters.nodes().len() != keys.nodes().len() || voters.nodes().iter().any(|key| !keys.nodes().contains(key)) {
-        for proof in client.voters(|_, _| {}).await.map_err(|error| error.message)? {
+        for proof in client.local().voters(|_, _| {}).await.map_err(|error| error.message)? {
             // The list begins with changes that are older than the keys.
             let _ = VotersProof::parse(&proof).and_then(|change| keys.follow(change));
         }

@@ -1,4 +1,4 @@
-//! Paginated account listing, for `NodeRequest::AccountPage`.
+//! Paginated account listing.
 
 use std::collections::{BTreeSet, BinaryHeap};
 
@@ -18,6 +18,8 @@ pub struct AccountQuery {
     pub patterns: Vec<String>,
     /// Maximum number of rows to return. Capped at [`ACCOUNT_ROWS_MAX`].
     pub limit: u32,
+    /// Also sum the matching accounts of all pages.
+    pub with_totals: bool,
 }
 
 /// The response to an [`AccountQuery`].
@@ -31,6 +33,8 @@ pub struct AccountPageReply {
     pub more: u64,
     /// For each asset, an encoded account state whose balance is the sum over all accounts, matching or not.
     pub sums: Vec<Vec<u8>>,
+    /// The totals that the query asks for, canonically encoded as in an attestation.
+    pub totals: Option<Vec<u8>>,
 }
 
 impl AccountQuery {

@@ -1,6 +1,7 @@
 //! The error codes on which our own programs branch, so that a misspelt comparison does not compile.
 //!
 //! `docs/reference/error-codes.md` explains each one, and a test checks that it is listed there and still raised.
+#![allow(missing_docs, reason = "the manual explains each code")]
 
 pub const ACCOUNT_CLOSED: &str = "account_closed";
 pub const ACCOUNT_EXISTS: &str = "account_exists";

@@ -1,4 +1,4 @@
-//! A daemon's health report for operators, for `NodeRequest::Diagnose`.
+//! A daemon's health report for operators.
 
 use serde::{Deserialize, Serialize};
 

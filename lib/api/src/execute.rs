@@ -6,7 +6,6 @@ use crate::{BalanceAfter, HeldRow, RefusalCause, Written};
 
 /// What the steps of a write refer to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FactsQuery {
     /// The accounts whose assets are wanted.
     pub accounts: Vec<String>,
@@ -20,13 +19,14 @@ pub struct FactsQuery {
 }
 
 impl FactsQuery {
+    /// The most `accounts` in one query.
+    pub const ACCOUNTS_MAX: usize = 10_000;
     /// The most `entries` in one query.
     pub const ENTRIES_MAX: usize = 256;
 }
 
 /// The response to a [`FactsQuery`]. It omits what does not exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FactsReply {
     /// The height that the node has applied.
     pub height: u64,
@@ -48,11 +48,11 @@ pub struct FactsReply {
 
 /// All that the caller of a write or a dry run is told.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ExecutedReply {
     /// The outcome.
     pub written: Written,
-    /// As in `WrittenWithBalances`.
+    /// The accounts involved, sorted by name, as of that block. For a request that was already in the chain, their
+    /// current state. Empty if the request was refused.
     pub balances: Vec<BalanceAfter>,
     /// The canonically encoded entry. Empty for a committed write that states all of its accounts and amounts.
     #[serde(with = "serde_bytes")]
@@ -65,8 +65,7 @@ pub struct ExecutedReply {
     pub detail: Option<String>,
     /// Remarks for people on a write that commits.
     pub warnings: Vec<String>,
-    /// From the state machine: the entry is no longer at hand, and the daemon must read it from the index. From the
-    /// daemon: the cause takes a search that is too long for a write, and the client must ask for it.
+    /// The state machine no longer has the entry at hand, so the daemon must read it from the index before it responds.
     pub is_partial: bool,
 }
 

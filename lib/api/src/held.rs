@@ -1,4 +1,4 @@
-//! Holds (pending transfers).
+//! Holds, and what else the state records under an id.
 
 use serde::{Deserialize, Serialize};
 
@@ -26,4 +26,28 @@ pub struct HeldRow {
     /// The canonically encoded hold.
     #[serde(with = "serde_bytes")]
     pub pending: Vec<u8>,
+}
+
+/// What the state records under some ids.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdsReply {
+    /// The height of that state.
+    pub height: u64,
+    /// Timestamp of that block in Unix milliseconds.
+    pub time_ms: u64,
+    /// One row for each id, in order.
+    pub rows: Vec<IdRow>,
+}
+
+/// What the state records under one id.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdRow {
+    /// The height and index of its request.
+    pub position: Option<(u64, u32)>,
+    /// Its canonically encoded hold, in any status.
+    #[serde(with = "serde_bytes")]
+    pub hold: Option<Vec<u8>>,
+    /// Its canonically encoded refund totals, if anything was refunded or drawn.
+    #[serde(with = "serde_bytes")]
+    pub refunded: Option<Vec<u8>>,
 }

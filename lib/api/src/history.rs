@@ -15,6 +15,8 @@ pub struct BalanceAtReply {
     pub other: Option<([u8; 32], [u8; 32])>,
     /// Sibling hashes from the account's leaf up to the root.
     pub siblings: Vec<[u8; 32]>,
+    /// `None` if the account does not exist, or its leaf is not blinded yet.
+    pub salt: Option<[u8; 16]>,
 }
 
 /// One end of a range. Days select by value date; heights and times select by block.
@@ -51,22 +53,6 @@ pub struct MovementRow {
     pub hold: Option<(Vec<u8>, String)>,
 }
 
-/// The totals before and after a range of movements.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MovedReply {
-    /// First height scanned.
-    pub from: u64,
-    /// Last height scanned.
-    pub to: u64,
-    /// Net change of the account before the range, in minor units.
-    pub before: i128,
-    /// Net change after the range, up to the last height.
-    pub after: i128,
-    /// The canonically encoded account state after the last height; `None` if the account did not exist or none was
-    /// requested.
-    pub state: Option<Vec<u8>>,
-}
-
 /// The result of a verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerifiedReply {
@@ -84,32 +70,4 @@ pub struct VerifiedReply {
     pub uncommitted: u64,
     /// Why verification failed.
     pub problem: Option<String>,
-}
-
-/// One end of a history. A request is never split, so a window can have a few more lines than were asked for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HistoryWindow {
-    /// The oldest lines.
-    Oldest {
-        /// Only those after this height and index.
-        after: Option<(u64, u32)>,
-        /// How many.
-        lines: u64,
-    },
-    /// The newest lines.
-    Newest {
-        /// How many.
-        lines: u64,
-    },
-}
-
-/// The balances and line counts around a window of a history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HistoryReply {
-    /// The span, with `before` and `after` relative to the window.
-    pub moved: MovedReply,
-    /// The lines of the span before a window of the newest ones.
-    pub left_out: u64,
-    /// The span has more lines than the window.
-    pub has_more: bool,
 }

@@ -7,11 +7,8 @@
 #![forbid(unsafe_code)]
 
 mod account_page;
-#[doc(hidden)]
 pub mod catch_up;
-#[doc(hidden)]
 pub mod causes;
-#[doc(hidden)]
 pub mod codes;
 pub mod consensus;
 mod diagnosis;
@@ -23,24 +20,20 @@ mod history;
 pub mod injected;
 mod lookup;
 mod many;
-#[doc(hidden)]
 pub mod member_health;
 mod queue;
-mod refund;
 mod relay;
 pub mod relay_list;
 pub mod relay_problem;
 mod reply;
 mod report;
 mod request;
-pub mod route;
 mod search;
 pub mod settings;
 pub mod software;
 mod state;
 mod status;
 mod storage;
-#[doc(hidden)]
 pub mod survivor;
 mod tags;
 mod turnover;
@@ -63,14 +56,14 @@ pub use diagnosis::{
 };
 pub use execute::{ExecutedReply, FactsQuery, FactsReply};
 pub use finding::{Finding, Level};
-pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
-pub use history::{BalanceAtReply, HistoryReply, HistoryWindow, MovedReply, MovementRow, VerifiedReply, When};
+pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow, IdRow, IdsReply};
+pub use history::{BalanceAtReply, MovementRow, VerifiedReply, When};
 pub use lookup::{
     DetailsReply, EntriesReply, EntryRow, HistoryPageReply, HistoryQuery, HoldDetails, PaymentQuery, PaymentReply,
+    PaymentScope,
 };
 pub use many::{MANY_BYTES_MAX, MANY_REQUESTS_MAX, Many, ManyError, unpack};
-pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
-pub use refund::{RefundQuery, RefundReply};
+pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow, QueuedRequest};
 pub use relay::{
     LinkCommand, LinkCut, LinkReply, PartitionCommand, PartitionReply, RefusedNode, RelayCounters, RelayDiagnosis,
     RelayMember, RelayReply, RelayRequest, RelayStatusReply,
@@ -81,21 +74,23 @@ pub use report::{
     ReportPart, ReportQuery, ReportReply, ReportRows, RequestColumns, RowCursor, SpanAccountRow, StatementFigures,
     StatementStart, Turnover,
 };
-pub use request::{ASSETS_ASKED_MAX, NodeRequest};
+pub use request::{
+    Command, Consistency, DaemonRequest, IndexQuery, LeaderRequest, Listing, NodeQuery, NodeRequest, Query,
+    RelayListRequest, Requests, StateQuery, Write,
+};
 pub use search::{
     ACCOUNT_METADATA_KEY, LineFilter, LineSearch, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery,
 };
-pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
+pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ReadIndexReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{
-    BackupVerification, FREE_BYTES_WARNING, LastBackup, MaintenanceReply, START_INODES, START_SPARE_BYTES, Scrub,
+    BackupEvent, BackupVerification, FREE_BYTES_WARNING, LastBackup, START_INODES, START_SPARE_BYTES, Scrub,
     StorageReply,
 };
 pub use tags::{TAG_CLAUSES_MAX, TagClause, TaggedSearch, Tags};
 pub use turnover::{TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverReply, TurnoverSums};
 pub use upgrade::{
-    ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
-    UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,
+    ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, RelayVersion, UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,
 };
 pub use watch::{Interest, WatchEvent};
 pub use write::{BalanceAfter, RefusalCause, WriteOutcome, WriteResult, Written};
@@ -131,36 +126,14 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
         false
     }
 
-    /// Whether the daemon needs the name of the caller, as the author of a write or of its dry run.
-    fn has_author(&self) -> bool {
-        self.writes()
-    }
-
-    /// The lowest feature level that supports this request. A level 1 daemon closes the connection on an unknown
-    /// request instead of responding with [`UNSUPPORTED`], so clients check this before sending.
-    fn level(&self) -> u32 {
-        1
-    }
-
-    /// The request whose reply names the daemon's cluster ([`Reply::cluster`]), if it belongs to one.
-    fn about_cluster() -> Option<Self> {
+    /// The write or dry run in this request. The daemon needs the caller's name as its author.
+    fn as_write(&mut self) -> Option<&mut Write> {
         None
     }
 
     /// A cheap read that succeeds only if the daemon reaches a leader with a quorum.
-    #[doc(hidden)]
     fn quorum_probe() -> Option<Self> {
         None
-    }
-
-    /// Sets the author, if the request has one.
-    fn set_author(&mut self, _: &str) {}
-
-    /// Makes a write conditional on the absence of a setting, if a daemon of this feature level supports that. No other
-    /// daemon can have a setting.
-    #[must_use]
-    fn unless(self, _setting: &[u8], _level: u32) -> Self {
-        self
     }
 
     /// Sets the timeout, if the request has one.
@@ -171,11 +144,6 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
 pub trait Reply: Serialize + DeserializeOwned + Debug + From<ApiError> + Send + 'static {
     /// The error, if this response is a failure.
     fn error(&self) -> Option<&ApiError>;
-
-    /// The cluster identity in a reply to [`Question::about_cluster`].
-    fn cluster(&self) -> Option<[u8; 32]> {
-        None
-    }
 
     /// Converts a failure response into `Err`.
     ///
@@ -219,12 +187,6 @@ impl ApiError {
         Self { kind, code: code.to_owned(), message: message.into() }
     }
 
-    /// The error for a request that the daemon with this name and version does not support.
-    pub fn unsupported(software: &str) -> Self {
-        let message = format!("{software} does not support this request: upgrade it, or use an upgraded node");
-        Self::new(FailKind::Usage, UNSUPPORTED, message)
-    }
-
     /// Whether the daemon is shutting down. A retry may reach its successor on the same socket.
     pub fn is_stopping(&self) -> bool {
         matches!(self.kind, FailKind::NotExecuted | FailKind::Unknown) && self.code == STOPPING
@@ -247,6 +209,3 @@ pub enum FailKind {
     /// An internal error (1).
     Internal,
 }
-
-#[cfg(test)]
-mod tests;

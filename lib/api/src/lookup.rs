@@ -50,7 +50,7 @@ pub struct HoldDetails {
     pub memo: String,
     /// Height and time of the block in which it was voided, or captured for the last time.
     pub ended: Option<(u64, u64)>,
-    /// Whether `HoldSteps` has rows for it.
+    /// Whether a transaction has adjusted it or captured a part of it.
     pub has_steps: bool,
 }
 
@@ -80,21 +80,30 @@ pub struct HistoryPageReply {
 
 /// A request with all that has become of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PaymentQuery {
     /// The id of the request, or of a hold that it placed.
     pub id: String,
-    /// Whether to send the request and those around it. Otherwise the stream has the list of its refunds, and the newest
-    /// adjustments and partial captures of its hold.
-    pub with_related: bool,
+    /// What to send before the details.
+    pub scope: PaymentScope,
     /// Leaves out the related requests that concern none of these accounts, which are given as in
     /// [`AccountQuery::patterns`](crate::AccountQuery::patterns).
     pub patterns: Vec<String>,
 }
 
+/// How much of a payment's life a [`PaymentQuery`] reads.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PaymentScope {
+    /// Only the request, its holds and its refund totals, in a single response.
+    #[default]
+    Details,
+    /// Also the list of its refunds, and the newest adjustments and partial captures of its hold.
+    Lists,
+    /// Also the request itself and those around it, with their holds.
+    Related,
+}
+
 /// The end of the response to a [`PaymentQuery`]. All of the response is from the state at the height of `details`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PaymentReply {
     /// With the related requests, it also has every hold that the request names, and the refund totals of their captures.
     pub details: DetailsReply,

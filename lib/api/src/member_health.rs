@@ -1,4 +1,4 @@
-//! The leader's decision on which members work, for `NodeRequest::LeaderReport` and `NodeRequest::CheckMembers`.
+//! The leader's decision on which members work.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,6 @@ pub const LAG_MS_MAX: u64 = 3_000;
 
 /// What a leader knows about its cluster at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LeaderReport {
     /// The leader's name.
     pub leader: String,
@@ -49,7 +48,6 @@ impl LeaderReport {
 
 /// A member as its leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MemberHealth {
     /// Its name.
     pub name: String,
@@ -91,7 +89,6 @@ impl MemberHealth {
 
 /// Whether a member works, or why not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Condition {
     /// It answers the leader, stores its records in time, and has the disk space to go on.
     Working,

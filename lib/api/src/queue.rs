@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::NodeRequest;
+use crate::StateQuery;
 
 /// Maximum number of rows in a response.
 pub const QUEUE_ROWS_MAX: usize = 1_000;
@@ -23,14 +23,27 @@ pub struct QueueReply {
 /// A queued or in-flight request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct QueueRow {
-    /// The request, with its remaining timeout. A batch appears as one `Write` per request.
-    pub request: NodeRequest,
+    /// The request. A batch has one row for each of its requests.
+    pub request: QueuedRequest,
     /// The node that received it from the client.
     pub asked_at: String,
     /// The stage it has reached.
     pub place: QueuePlace,
     /// Time spent at the reporting node, in milliseconds.
     pub waited_ms: u64,
+}
+
+/// What waits in a node's queue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QueuedRequest {
+    /// A canonically encoded request.
+    Write(#[serde(with = "serde_bytes")] Vec<u8>),
+    /// A read that waits for the read index.
+    Read(StateQuery),
+    /// A request for the leader's status.
+    Status,
+    /// A transfer of leadership to this member.
+    Lead(String),
 }
 
 /// The stage that a request has reached.

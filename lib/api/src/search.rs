@@ -36,7 +36,7 @@ pub struct SearchQuery {
     pub limit: u32,
 }
 
-/// The criteria of `NodeRequest::SearchLines`.
+/// The criteria of a search and of a list of payments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineSearch {
     /// Those of a general search.

@@ -2,9 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The feature level of the requests that concern settings.
-pub(crate) const LEVEL: u32 = 5;
-
 /// Followed by the hash of a secret: the token that it belongs to.
 pub const TOKEN_PREFIX: &str = "raftbank/settings/token/";
 /// Followed by the hash of a revoked secret: the name of its token. No key is ever deleted, so this is final.
@@ -25,7 +22,6 @@ pub const PAGE_BYTES: usize = 1 << 20;
 
 /// One setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Setting {
     /// Its whole key.
     #[serde(with = "serde_bytes")]
@@ -43,8 +39,7 @@ impl Setting {
 }
 
 /// The settings in a node's state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsReply {
     /// The chain's feature level.
     pub level: u32,
@@ -56,11 +51,12 @@ pub struct SettingsReply {
     pub rows: Vec<Setting>,
     /// Whether more follow the last row.
     pub has_more: bool,
+    /// The time zone, which is one of the settings, and the date there. It fails if the node lacks the zone.
+    pub calendar: Result<CalendarReply, crate::ApiError>,
 }
 
 /// The ledger's time zone and date in a node's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CalendarReply {
     /// The zone's IANA name, if one is set.
     pub time_zone: Option<String>,

@@ -5,6 +5,15 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of keys in a response.
 pub const KEYS_ROWS_MAX: usize = 1_000;
 
+/// The leader's answer to a request for the read index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadIndexReply {
+    /// A height that includes every write acknowledged before the request arrived.
+    pub height: u64,
+    /// The net effect of the writes in flight at the leader on the requested account.
+    pub pending: i128,
+}
+
 /// An account's balance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalanceReply {

@@ -1,5 +1,6 @@
 //! A node's role and its view of the cluster.
 
+use crate::consensus::ConsensusView;
 use serde::{Deserialize, Serialize};
 
 use crate::{Finding, RelayConnection};
@@ -71,6 +72,8 @@ pub struct StatusReply {
     pub uptime_ms: u64,
     /// Name and version, such as `raftbankd/0.1.0`.
     pub software: String,
+    /// Its part in consensus.
+    pub consensus: ConsensusView,
 }
 
 /// A member as a node sees it.

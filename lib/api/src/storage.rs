@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The response to `NodeRequest::Storage`.
+/// What a data directory holds, and how it is looked after.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageReply {
     /// How many sealed log ranges there are.
@@ -23,6 +23,31 @@ pub struct StorageReply {
     pub scrubbing_bytes: Option<u64>,
     /// The last backup that was taken through this node and signed by a quorum.
     pub last_backup: Option<LastBackup>,
+    /// The usual time between the recent backups through this node. `None` until there have been several.
+    pub backup_interval_ms: Option<u64>,
+    /// The last verification of a backup. `None` if the node knows of neither a backup nor a verification.
+    pub backup_verification: Option<BackupVerification>,
+    /// The sealed ranges that were rewritten since an operator last acknowledged that.
+    pub repairs: u64,
+    /// The device number of the data directory's file system.
+    pub device: u64,
+    /// The free space that other files must leave there, so that the node can restart.
+    pub reserve_bytes: u64,
+}
+
+/// What `bankctl backup` tells the node through which it works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupEvent {
+    /// A backup that is signed by a quorum has just finished.
+    Taken {
+        /// The height of its last block.
+        height: u64,
+    },
+    /// The verification of a backup has just ended.
+    Verified {
+        /// Whether the backup was intact.
+        passed: bool,
+    },
 }
 
 /// A finished backup.
@@ -44,31 +69,13 @@ pub struct BackupVerification {
 }
 
 /// With less free space, an operator should act.
-#[doc(hidden)]
 pub const FREE_BYTES_WARNING: u64 = 1 << 30;
 /// The space that a start needs beyond the copy of the active log range.
-#[doc(hidden)]
 pub const START_SPARE_BYTES: u64 = 32 << 20;
 /// The files and directories that a start creates, at most.
-#[doc(hidden)]
 pub const START_INODES: u64 = 32;
 
-/// The response to `Maintenance`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-#[doc(hidden)]
-pub struct MaintenanceReply {
-    /// The sealed ranges that were rewritten since an operator last acknowledged that.
-    pub repairs: u64,
-    /// The usual time between the recent backups through this node. `None` until there have been several.
-    pub backup_interval_ms: Option<u64>,
-    /// The device number of the data directory's file system.
-    pub device: u64,
-    /// The free space that other files must leave there, so that the node can restart.
-    pub reserve_bytes: u64,
-}
-
-impl MaintenanceReply {
+impl StorageReply {
     /// The age at which the last backup is overdue: after two missed runs and a quarter of an hour, or 26 hours at most.
     pub fn backup_age_max_ms(&self) -> u64 {
         let by_schedule = |interval_ms: u64| interval_ms.saturating_mul(2).saturating_add(15 * 60_000);

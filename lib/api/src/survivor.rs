@@ -5,8 +5,6 @@ use serde::{Deserialize, Serialize};
 use crate::consensus::Standing;
 use crate::{NodeRole, RelayConnection};
 
-const STORED_MARKER: &str = "stored=";
-
 /// The last block of a member's log, or of a backup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogEnd {
@@ -36,30 +34,15 @@ impl LogEnd {
         }
         self.committed > other.height || (self.term, self.height) > (other.term, other.height)
     }
-
-    /// The word for the beacon of a member that has no leader.
-    pub fn announce(&self) -> String {
-        format!("{STORED_MARKER}{},{},{}", self.height, self.term, self.time_ms.unwrap_or(0))
-    }
-
-    /// Reads the announcement of a beacon with this committed height.
-    pub fn announced(text: &str, committed: u64) -> Option<Self> {
-        let word = text.split(' ').find_map(|word| word.strip_prefix(STORED_MARKER))?;
-        let mut fields = word.split(',');
-        let height = fields.next()?.parse().ok()?;
-        let term = fields.next()?.parse().ok()?;
-        let time_ms = fields.next()?.parse().ok()?;
-        Some(Self { height, term, time_ms: Some(time_ms), committed })
-    }
 }
 
 /// Whether a peer leads or follows a leader, according to its beacon. A member announces the end of its log only while
-/// it has no leader. Before 0.9.0 none does, but a voter without a leader soon becomes a candidate.
+/// it has no leader.
 pub fn has_leader(standing: &Standing, announced: Option<&LogEnd>) -> bool {
     announced.is_none() && matches!(standing.role, NodeRole::Leader | NodeRole::Follower)
 }
 
-/// A member's own log, and what it hears of its cluster. A running node sends it in response to `NodeRequest::Survivor`,
+/// A member's own log, and what it hears of its cluster. A running node sends it in response to `NodeQuery::Survivor`,
 /// and `raftbankd --survivor-report` prints it as JSON for a stopped one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SurvivorReport {
@@ -110,7 +93,7 @@ mod tests {
             (end(100, 101, 5), end(100, 100, 5), "a stored block may have been acknowledged"),
             (end(101, 101, 6), end(100, 103, 5), "a deposed leader's blocks were replaced"),
             (end(103, 103, 5), end(100, 101, 6), "a later term has committed the older blocks"),
-            (LogEnd::at(102), end(100, 101, 5), "an older release tells only its committed height"),
+            (LogEnd::at(102), end(100, 101, 5), "a member with a leader tells only its committed height"),
         ] {
             assert!(ahead.is_ahead_of(&behind), "{why}");
             assert!(!behind.is_ahead_of(&ahead), "{why}");
@@ -129,12 +112,5 @@ mod tests {
         for one in &ends {
             assert!(ends.iter().all(|other| !(one.is_ahead_of(other) && other.is_ahead_of(one))), "{one:?}");
         }
-    }
-
-    #[test]
-    fn end_travels_in_an_announcement() {
-        let text = format!("raftbankd/0.9.0 level=5 {} probes", end(3, 4, 2).announce());
-        assert_eq!(LogEnd::announced(&text, 3), Some(end(3, 4, 2)));
-        assert_eq!(LogEnd::announced("raftbankd/0.8.0 level=5 stored=4,", 3), None);
     }
 }

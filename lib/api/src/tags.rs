@@ -87,7 +87,6 @@ impl BitOrAssign for Tags {
 
 /// A condition on the tags of a request. The default admits all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TagClause {
     /// It has all of these.
     pub required: Tags,
@@ -97,13 +96,11 @@ pub struct TagClause {
 
 impl TagClause {
     /// The clause that admits whatever has all of these tags.
-    #[doc(hidden)]
     pub const fn requiring(tags: Tags) -> Self {
         tags.without(Tags::NONE)
     }
 
     /// The clause that admits whatever has none of these tags.
-    #[doc(hidden)]
     pub const fn forbidding(tags: Tags) -> Self {
         Tags::NONE.without(tags)
     }
@@ -120,9 +117,8 @@ impl TagClause {
     }
 }
 
-/// The criteria of `NodeRequest::SearchTagged`: a search, and which requests the node may skip. It need not skip them.
+/// A search, and which requests the node may skip. It need not skip them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TaggedSearch {
     /// What must match.
     pub search: LineSearch,

@@ -1,4 +1,4 @@
-//! The turnover report, for `NodeRequest::Turnover`.
+//! The turnover report.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,6 @@ pub const TURNOVER_ROWS_MAX: u32 = 16_384;
 
 /// What the rows of a turnover stand for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum TurnoverGroup {
     /// Each account, with its opening and closing balance.
     #[default]
@@ -48,7 +47,6 @@ impl std::str::FromStr for TurnoverGroup {
 
 /// One page of the money that went into and out of some accounts, by value date.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TurnoverQuery {
     /// The start of the accounts' names.
     pub prefix: String,
@@ -70,7 +68,6 @@ pub struct TurnoverQuery {
 
 /// The sums of one group in one asset, in minor units.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TurnoverSums {
     /// An account's name, a day such as `2026-11-30`, or a month such as `2026-11`.
     pub key: String,
@@ -86,7 +83,6 @@ pub struct TurnoverSums {
 
 /// The response to a [`TurnoverQuery`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct TurnoverReply {
     /// The last block that counts.
     pub height: u64,

@@ -1,21 +1,17 @@
-//! The state of a rolling upgrade, for `NodeRequest::Upgrade`.
+//! The chain's feature level, and what the members support.
 
 use serde::{Deserialize, Serialize};
 
 use crate::MemberPart;
 
-/// Error code: the daemon does not know the request. The connection stays open.
+/// Error code: the node does not know a verb or step of the request.
 pub const UNSUPPORTED: &str = "unsupported";
 /// Error code: the request needs a feature level that the chain, or a member, does not have yet.
 pub const UPGRADE_REQUIRED: &str = "upgrade_required";
-/// Error code: clients of a lower level are connected, and finalizing was not forced.
-pub const OLD_CLIENTS: &str = "old_clients";
 /// Error code: the chain has that level already.
 pub const ALREADY_FINALIZED: &str = "already_finalized";
 /// Error code: a block, receipt or export uses something that this build does not know.
 pub const NEWER_VERSION: &str = "newer_version";
-/// Maximum number of old clients that a node reports, lowest level first.
-pub const OLD_CLIENTS_MAX: usize = 16;
 
 /// The chain's feature level, and what each member supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,14 +33,12 @@ pub struct MemberVersion {
     pub id: String,
     /// Whether it votes.
     pub part: MemberPart,
-    /// Whether it responded. A level 1 member cannot be queried, and counts as reachable if it was heard from recently.
+    /// Whether it responded.
     pub reachable: bool,
     /// Its last reported name and version; `None` if it was never heard from.
     pub software: Option<String>,
     /// The highest level that it supported then.
     pub supported: Option<u32>,
-    /// Clients on its socket that support a lower level than it does.
-    pub old_clients: Vec<OldClient>,
 }
 
 /// A relay's software.
@@ -54,15 +48,6 @@ pub struct RelayVersion {
     pub address: String,
     /// Whether the node is connected to it.
     pub connected: bool,
-    /// Name and version; `None` for a level 1 relay, which does not report them.
+    /// Name and version; `None` unless the node is connected to it.
     pub software: Option<String>,
-}
-
-/// A connected client that supports a lower level than its node.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct OldClient {
-    /// The highest level that it supports.
-    pub level: u32,
-    /// Program, process id and user, for display.
-    pub name: String,
 }

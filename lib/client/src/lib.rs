@@ -5,6 +5,9 @@
 //! id as an idempotency key, so each write executes at most once. Clones share one connection, which can carry many
 //! requests concurrently.
 //!
+//! Every read is linearizable: it includes each write that was acknowledged before it. [`Client::local`] reads without a
+//! quorum instead, and [`NodeClient::catch_up`] lets several reads share one confirmation.
+//!
 //! Every write has one of four results:
 //!
 //! | result | meaning |
@@ -47,7 +50,7 @@ pub use output::journal::JournalFormat;
 pub use output::json_writer::{JsonStyle, JsonWriter};
 pub use output::{bodies, journal, text};
 pub use raftbank_api as api;
-pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
+pub use raftbank_api::{ApiError, Consistency, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
     Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, RefundablePart, Report,
@@ -55,11 +58,9 @@ pub use raftbank_query::{
     matches_search, mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;
-pub use read::account_scan::{ScanAt, ScannedAccount};
-pub use read::accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
+pub use read::account_scan::ScannedAccount;
+pub use read::accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, account_state};
 pub use read::balances::TrialBalance;
-#[doc(hidden)]
-pub use read::freshness::ReadFreshness;
 pub use read::history::HistoryPage;
 pub use read::hold::{Hold, HoldChange};
 pub use read::listing::AccountPage;
@@ -76,7 +77,7 @@ pub use read::totals::{TotalsAt, attest, prefix};
 pub use read::turnover::{TurnoverPage, TurnoverReport, TurnoverRow};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
 pub use write::{
-    Built, Culprit, Decided, Draft, DryRun, Execution, Form, Prepared, StepError, WriteOptions, WriteReport, far_date,
+    Built, Culprit, Draft, DryRun, Execution, Form, Prepared, StepError, WriteOptions, WriteReport, far_date,
 };
 
 /// A client for one or more nodes.

@@ -3,12 +3,8 @@
 //! A node speaks for itself. For a member on another machine, or one that does not respond, a row repeats what a node
 //! last heard from it, and says so.
 
-use std::time::Duration;
-
-use raftbank_client::api::consensus::{ConsensusReply, LogRecord, Standing};
-use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth};
-use raftbank_client::api::{FailKind, MemberPart, MemberStatus, NodeReply, NodeRequest, NodeRole, StatusReply};
-use raftbank_client::{ApiError, NodeClient};
+use raftbank_client::api::member_health::{Condition, LeaderReport, MemberHealth};
+use raftbank_client::api::{MemberPart, MemberStatus, NodeRole, StatusReply};
 
 use crate::words::ago;
 
@@ -19,115 +15,41 @@ pub const FORKED: &str = "forked";
 /// The role of a leader that has yet to learn of its successor.
 pub const DEPOSED: &str = "deposed";
 
-/// A check of the members must outlast the wait for a hung disk.
-const CHECK_TIMEOUT_MIN: Duration = Duration::from_millis(2 * LAG_MS_MAX);
-
-/// What one node says.
-#[derive(Clone, Debug)]
-pub struct NodeView {
-    /// Its status.
-    pub status: StatusReply,
-    /// `raft` or `paxos`. Without it, the vote is unknown too.
-    pub engine: Option<String>,
-    /// The member that has its stored vote in its current term.
-    pub vote: Option<String>,
-    /// Its newest records, oldest first, if they were asked for.
-    pub log: Option<Vec<LogRecord>>,
-    /// Its leader's decision on which members work.
-    pub report: Option<LeaderReport>,
-    peers: Vec<(String, Standing, u64)>,
-    forked: Vec<String>,
-}
-
-impl NodeView {
-    /// Combines a node's two responses. A report that an election has overtaken between them is dropped.
-    pub fn new(reply: ConsensusReply, report: Option<LeaderReport>) -> Self {
-        let ConsensusReply { status, engine, vote, peers, log, forked, .. } = reply;
-        let report =
-            report.filter(|report| report.term == status.term && status.leader.as_ref() == Some(&report.leader));
-        Self { status, engine: Some(engine), vote, log, report, peers, forked }
-    }
-
-    /// Asks a node, which needs no quorum to respond.
-    ///
-    /// # Errors
-    /// It does not respond.
-    pub async fn read(node: &NodeClient, with_log: bool) -> Result<Self, ApiError> {
-        let NodeReply::Consensus(reply) = node.ask(NodeRequest::Consensus { with_log }).await? else {
-            return Err(mismatch());
-        };
-        Ok(Self::new(*reply, leader_report(node).await?))
-    }
-
-    /// This node's row for a member.
-    fn row(&self, member: &MemberStatus) -> Member {
-        let status = &self.status;
-        let id = member.id.clone();
-        if id == status.node {
-            let StatusReply { role, term, height, head, .. } = *status;
-            return Member {
-                id,
-                role: role.as_str(),
-                term: Some(term),
-                height: Some(height),
-                head: Some(head),
-                via: None,
-                health: None,
-            };
-        }
-        let heard = self.peers.iter().find(|(peer, ..)| *peer == id);
-        let standing = heard.map(|(_, standing, _)| standing);
-        let role = match standing {
-            _ if self.forked.contains(&id) => FORKED,
-            _ if !member.reachable => UNREACHABLE,
-            Some(standing) => standing.role.as_str(),
-            None if status.leader.as_ref() == Some(&id) => NodeRole::Leader.as_str(),
-            None if member.part == MemberPart::Voter => NodeRole::Follower.as_str(),
-            None => NodeRole::Learner.as_str(),
-        };
-        Member {
+/// A node's row for a member.
+fn row(status: &StatusReply, member: &MemberStatus) -> Member {
+    let id = member.id.clone();
+    if id == status.node {
+        let StatusReply { role, term, height, head, .. } = *status;
+        return Member {
             id,
-            role,
-            term: standing.map(|standing| standing.term),
-            // A member that was never heard from has height 0 in a status.
-            height: Some(member.height).filter(|height| *height > 0 || member.reachable || standing.is_some()),
-            head: standing.map(|standing| standing.head),
-            via: Some(Via { node: status.node.clone(), age_ms: heard.map(|(.., age_ms)| *age_ms) }),
+            role: role.as_str(),
+            term: Some(term),
+            height: Some(height),
+            head: Some(head),
+            via: None,
             health: None,
-        }
+        };
     }
-}
-
-impl From<StatusReply> for NodeView {
-    fn from(status: StatusReply) -> Self {
-        Self { status, engine: None, vote: None, log: None, report: None, peers: Vec::new(), forked: Vec::new() }
+    let heard = status.consensus.peers.iter().find(|(peer, ..)| *peer == id);
+    let standing = heard.map(|(_, standing, _)| standing);
+    let role = match standing {
+        _ if status.consensus.forked.contains(&id) => FORKED,
+        _ if !member.reachable => UNREACHABLE,
+        Some(standing) => standing.role.as_str(),
+        None if status.leader.as_ref() == Some(&id) => NodeRole::Leader.as_str(),
+        None if member.part == MemberPart::Voter => NodeRole::Follower.as_str(),
+        None => NodeRole::Learner.as_str(),
+    };
+    Member {
+        id,
+        role,
+        term: standing.map(|standing| standing.term),
+        // A member that was never heard from has height 0 in a status.
+        height: Some(member.height).filter(|height| *height > 0 || member.reachable || standing.is_some()),
+        head: standing.map(|standing| standing.head),
+        via: Some(Via { node: status.node.clone(), age_ms: heard.map(|(.., age_ms)| *age_ms) }),
+        health: None,
     }
-}
-
-/// Asks a node for the last report of its leader.
-///
-/// # Errors
-/// It does not respond.
-pub async fn leader_report(node: &NodeClient) -> Result<Option<LeaderReport>, ApiError> {
-    ask_for_report(node, NodeRequest::LeaderReport).await
-}
-
-/// Has the leader probe every member's disk, and returns its report.
-///
-/// # Errors
-/// There is no leader, or the caller may not change the membership.
-pub async fn check_members(node: &NodeClient) -> Result<Option<LeaderReport>, ApiError> {
-    let node = node.within(node.timeout().max(CHECK_TIMEOUT_MIN));
-    ask_for_report(&node, NodeRequest::CheckMembers { timeout_ms: 0 }).await
-}
-
-async fn ask_for_report(node: &NodeClient, request: NodeRequest) -> Result<Option<LeaderReport>, ApiError> {
-    let NodeReply::LeaderReport(report) = node.ask(request).await? else { return Err(mismatch()) };
-    Ok(report.map(|report| *report))
-}
-
-fn mismatch() -> ApiError {
-    ApiError::new(FailKind::Internal, "internal", "the response does not match the request")
 }
 
 /// A member's state. What is unknown is `None`.
@@ -188,22 +110,22 @@ impl Member {
 }
 
 /// The node with the newest member list, and among those the most advanced.
-pub fn newest(nodes: &[NodeView]) -> Option<&NodeView> {
-    nodes.iter().max_by_key(|NodeView { status, .. }| (status.members_version, status.term, status.height))
+pub fn newest(nodes: &[StatusReply]) -> Option<&StatusReply> {
+    nodes.iter().max_by_key(|status| (status.members_version, status.term, status.height))
 }
 
 /// The most recent report of the newest leader.
-pub fn newest_report(nodes: &[NodeView]) -> Option<&LeaderReport> {
-    nodes.iter().filter_map(|node| node.report.as_ref()).max_by_key(|report| (report.term, report.time_ms))
+pub fn newest_report(nodes: &[StatusReply]) -> Option<&LeaderReport> {
+    nodes.iter().filter_map(|node| node.consensus.report.as_ref()).max_by_key(|report| (report.term, report.time_ms))
 }
 
 /// The best row for each member of the newest member list: its own, or else the most recent that a peer has.
-pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
+pub fn merge(nodes: &[StatusReply]) -> Vec<Member> {
     let best_row = |id: &str| {
-        let rows = nodes.iter().filter_map(|node| Some(node.row(node.status.members.iter().find(|it| it.id == id)?)));
+        let rows = nodes.iter().filter_map(|node| Some(row(node, node.members.iter().find(|it| it.id == id)?)));
         rows.min_by_key(|row| row.via.as_ref().map(|via| (row.role == UNREACHABLE, via.age_ms.unwrap_or(u64::MAX))))
     };
-    let listed = newest(nodes).into_iter().flat_map(|node| &node.status.members);
+    let listed = newest(nodes).into_iter().flat_map(|node| &node.members);
     let mut members: Vec<_> = listed.filter_map(|member| best_row(&member.id)).collect();
     let newest_term = members.iter().filter(|member| member.is_leader()).filter_map(|member| member.term).max();
     let judged = newest_report(nodes).map_or(&[][..], |report| &report.members);
@@ -213,7 +135,7 @@ pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
             member.role = DEPOSED;
         }
         // Its own row would make the longer of two chains look like the newest.
-        if nodes.iter().any(|node| node.status.role == NodeRole::Leader && node.forked.contains(&member.id)) {
+        if nodes.iter().any(|node| node.role == NodeRole::Leader && node.consensus.forked.contains(&member.id)) {
             member.role = FORKED;
         }
     }
@@ -222,10 +144,12 @@ pub fn merge(nodes: &[NodeView]) -> Vec<Member> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use raftbank_client::api::consensus::Standing;
+
     use super::*;
 
     /// A node of the cluster n1, n2, n3 that can reach these peers, each of which it last saw at height 4.
-    pub fn node(name: &str, role: NodeRole, term: u64, reachable: &[&str]) -> NodeView {
+    pub fn node(name: &str, role: NodeRole, term: u64, reachable: &[&str]) -> StatusReply {
         let member = |id: &str| MemberStatus {
             id: id.to_owned(),
             number: id[1..].parse().expect("a numbered name"),
@@ -234,7 +158,7 @@ pub(crate) mod tests {
             reachable: id == name || reachable.contains(&id),
             height: 4,
         };
-        NodeView::from(StatusReply {
+        StatusReply {
             node: name.to_owned(),
             role,
             leader: None,
@@ -254,10 +178,11 @@ pub(crate) mod tests {
             pending: 0,
             uptime_ms: 0,
             software: String::new(),
-        })
+            consensus: Default::default(),
+        }
     }
 
-    fn rows(nodes: &[NodeView]) -> Vec<String> {
+    fn rows(nodes: &[StatusReply]) -> Vec<String> {
         merge(nodes).iter().map(|row| format!("{} {:?} {}", row.role, row.term, row.source())).collect()
     }
 
@@ -265,9 +190,9 @@ pub(crate) mod tests {
     fn each_row_comes_from_the_best_source_and_names_it() {
         let follower = |term| Standing::new(NodeRole::Follower, term, 4, [4; 32]);
         let mut isolated = node("n1", NodeRole::Leader, 1, &[]);
-        isolated.peers = vec![("n2".to_owned(), follower(1), 15_000), ("n3".to_owned(), follower(1), 15_000)];
+        isolated.consensus.peers = vec![("n2".to_owned(), follower(1), 15_000), ("n3".to_owned(), follower(1), 15_000)];
         let mut successor = node("n2", NodeRole::Leader, 2, &["n3"]);
-        successor.peers = vec![("n3".to_owned(), follower(2), 300)];
+        successor.consensus.peers = vec![("n3".to_owned(), follower(2), 300)];
         let old = "unreachable Some(1) old: via n1, 15 s ago";
         assert_eq!(rows(&[isolated.clone()]), ["leader Some(1) ", old, old]);
         assert_eq!(
@@ -279,8 +204,8 @@ pub(crate) mod tests {
     #[test]
     fn nothing_is_invented_for_peers_that_say_nothing_about_themselves() {
         let mut old = node("n1", NodeRole::Follower, 3, &["n2"]);
-        old.status.leader = Some("n2".to_owned());
-        old.status.members[2].height = 0;
+        old.leader = Some("n2".to_owned());
+        old.members[2].height = 0;
         assert_eq!(
             rows(&[old.clone()]),
             ["follower Some(3) ", "leader None via n1", "unreachable None never heard by n1"]

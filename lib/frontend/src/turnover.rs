@@ -1,7 +1,7 @@
 //! The accounts that a turnover sums.
 
 use raftbank_client::api::AccountQuery;
-use raftbank_client::{ApiError, NodeClient, TurnoverReport};
+use raftbank_client::{ApiError, Consistency, NodeClient, TurnoverReport};
 
 /// Counts the accounts that a report covers, whether or not their money has moved.
 ///
@@ -16,7 +16,10 @@ pub async fn count_accounts(node: &NodeClient, report: &TurnoverReport, height: 
     if patterns.is_empty() {
         return Ok(0);
     }
-    let totals = node.account_totals(AccountQuery { patterns, ..AccountQuery::default() }, height).await?;
+    let totals = node
+        .reading(Consistency::AtLeast(height))
+        .account_totals(AccountQuery { patterns, ..AccountQuery::default() })
+        .await?;
     Ok(totals.rows().iter().map(|total| total.accounts).sum())
 }
 

@@ -165,8 +165,6 @@ mutants! {
         "A retry carries a new id, so a lost response pays twice."
     PendingStays "pending-stays"
         "The pending balance still includes writes that are complete."
-    AccountsDropRow "accounts-drop-row"
-        "A query over all accounts drops a row (TigerBeetle, found by Jepsen)."
     IncarnationNotChecked "incarnation-not-checked"
         "A node that returns with an empty data directory is mistaken for its earlier incarnation."
     LateAnswerTaken "late-answer-taken"
@@ -379,8 +377,6 @@ mutants! {
         "The leader executes a write with a revoked token."
     ConditionNotForwarded "condition-not-forwarded"
         "A follower forwards a write without its condition, so a gateway that was cut off pays with a revoked token."
-    ConditionForwardedBlindly "condition-forwarded-blindly"
-        "A lagging follower drops a write's condition, because it does not know its leader's level yet."
     ConditionCheckedEarly "condition-checked-early"
         "A new leader checks a write's condition before it has applied its predecessor's blocks."
 

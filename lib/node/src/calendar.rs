@@ -3,7 +3,7 @@
 //! Only the applied state counts, so a new zone is in force once its block has committed.
 
 use raftbank_api::settings::{CalendarReply, PERIOD_NOT_PAST, UNKNOWN_TIME_ZONE};
-use raftbank_api::{ApiError, FailKind, NodeReply};
+use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{Day, Operation, Request, TIME_ZONE_KEY};
 
 use crate::node::Node;
@@ -40,18 +40,18 @@ impl Node {
     }
 
     /// The response to `Calendar`.
-    pub(crate) fn calendar(&self) -> NodeReply {
+    pub(crate) fn calendar(&self) -> Result<CalendarReply, ApiError> {
         let state = self.chain.state();
         let time_ms = self.present_ms(self.expected_clock_ms());
         let mut reply = CalendarReply::default();
         reply.today = Day::of(time_ms).number();
         if let Some(zone) = state.value(TIME_ZONE_KEY) {
-            let Some(offset_s) = self.offset_of(zone, time_ms) else { return unknown_zone(zone).into() };
+            let Some(offset_s) = self.offset_of(zone, time_ms) else { return Err(unknown_zone(zone)) };
             reply.time_zone = Some(String::from_utf8_lossy(zone).into_owned());
             let local_day = Some(Day::local(time_ms, offset_s)).filter(|day| Some(*day) > state.closed_through());
             reply.today = local_day.map_or(reply.today, Day::number);
         }
-        NodeReply::Calendar(reply)
+        Ok(reply)
     }
 
     /// Why these requests must not be executed now. The chain does not record such a refusal.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::consensus::Standing;
-use raftbank_api::software::Software;
 use raftbank_api::survivor::LogEnd;
 use raftbank_api::{ApiError, FailKind, NodeReply, PEER_BYTES_MAX, WatchEvent};
 use raftbank_consensus::{Message, NodeId, Protocol};
@@ -13,8 +12,7 @@ use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 use crate::action::{ACTIONS_KEPT, Action, Notice};
 use crate::config::NodeConfig;
 use crate::event::Now;
-use crate::health::one_way::announce_unheard;
-use crate::message::{ANSWERS_PROBES, Body, CHECKS_PROMISES, CallId, Envelope, PROBES_LEVEL, PROMISES_LEVEL};
+use crate::message::{Beacon, Body, CallId, Envelope};
 use crate::rules;
 
 pub(crate) const IS_STOPPING: &str = "this node is shutting down; use another node";
@@ -314,32 +312,23 @@ impl Context {
             // A level record that is not committed yet may be truncated, so it affects only the messages that carry it.
             let raised = message.records().iter().filter_map(|record| level_raised_by(record.entry.as_ref()?));
             let level = raised.fold(self.level, u32::max);
-            let body = if rules::announces_level(level) {
-                Body::ConsensusAt { level, message }
-            } else {
-                Body::Consensus(message)
-            };
+            let body = Body::Consensus { level: rules::level_to_announce(level), message };
             let frame = self.frame(to, also, body, again);
             self.actions.push(frame);
         }
     }
 
     pub fn send_beacon(&mut self, to: NodeId, standing: Standing, log_end: Option<LogEnd>, unheard: &[NodeId]) {
-        let mut software = Software::announce(&self.config.software, self.config.level_max);
-        if self.config.level_max >= PROMISES_LEVEL {
-            software.extend([" ", CHECKS_PROMISES, " ", &standing.announce(), &announce_unheard(unheard)]);
-        }
-        if self.config.level_max >= PROBES_LEVEL {
-            software.extend([" ", ANSWERS_PROBES]);
-            if let Some(log_end) = log_end {
-                software.extend([" ", &log_end.announce()]);
-            }
-        }
-        let members = self.members.version();
-        self.send(
-            to,
-            Body::Beacon { height: standing.height, software, members, is_out_of_space: self.is_out_of_space },
-        );
+        let beacon = Beacon {
+            standing,
+            log_end,
+            software: self.config.software.clone(),
+            level_max: self.config.level_max,
+            members: self.members.version(),
+            unheard: unheard.iter().map(|voter| voter.0).collect(),
+            is_out_of_space: self.is_out_of_space,
+        };
+        self.send(to, Body::Beacon(Box::new(beacon)));
     }
 
     /// Returns whether this node lacks the disk space to go on or to restart.
@@ -351,18 +340,11 @@ impl Context {
         self.is_out_of_space = is_out_of_space;
     }
 
-    /// Returns whether a peer may get promises and reports of the chain, given whether its beacon has announced them.
-    pub fn may_send_fencing(&self, is_supported: Option<bool>) -> bool {
-        // A peer whose beacon was lost is asked too. Older binaries skip these messages, except for those of level 1.
-        is_supported.unwrap_or(self.level > LEVEL_MIN) && self.config.level_max >= PROMISES_LEVEL
-    }
-
     /// Responds to a forwarded request. `None` means that this node is not the leader and did not execute this attempt.
     pub fn respond_to_peer(&mut self, to: NodeId, call: CallId, reply: Option<NodeReply>) {
         let mut frame = self.frame(to, Vec::new(), Body::Answer { call, reply }, false);
         if matches!(&frame, Action::Send { payload, .. } if payload.len() > RESPONSE_BYTES_MAX) {
-            let message =
-                format!("the response exceeds {RESPONSE_BYTES_MAX} bytes; upgrade the client to read it in pages");
+            let message = format!("the response exceeds {RESPONSE_BYTES_MAX} bytes");
             let reply = Some(failed(FailKind::Internal, "reply_too_long", &message));
             frame = self.frame(to, Vec::new(), Body::Answer { call, reply }, false);
         }

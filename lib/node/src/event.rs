@@ -2,8 +2,7 @@
 
 use raftbank_api::fencing::{FencedNode, Incumbent};
 use raftbank_api::relay_list::RelayReport;
-use raftbank_api::route::Routed;
-use raftbank_api::{OldClient, RelayConnection};
+use raftbank_api::{NodeRequest, RelayConnection};
 use raftbank_consensus::{NodeId, Record};
 use raftbank_ledger::{Fetched, Hash};
 
@@ -59,16 +58,14 @@ pub enum Event {
     Request {
         /// Chosen by the runtime, and never reused.
         token: u64,
-        /// The request. The runtime serves all routes other than `Leader` and `Local` itself.
-        request: Routed,
+        /// The request. The runtime itself serves those for the daemon, and the reads that are not of the state.
+        request: NodeRequest,
     },
     /// A client has disconnected.
     ClientGone {
         /// The token of its request.
         token: u64,
     },
-    /// The connected clients that support a lower feature level than this node.
-    OldClients(Vec<OldClient>),
     /// This `Action::Persist` group and all earlier ones are durable.
     Synced {
         /// The group's number.

@@ -28,6 +28,7 @@
 //! | [`relay_list`] | which relays the node dials and trusts |
 //! | `leadership` | role and term, leadership transfer, graceful shutdown |
 //! | `member_health` | which members work: the leader's decision, its report and disk probes |
+//! | `inquiries` | requests that wait until the members have answered a question |
 //! | `membership` | membership changes, key rotation, rolling upgrades |
 //! | `checkpoints` | signing and distributing checkpoints |
 //! | `health` | findings, `status`, `doctor` and `watch` |
@@ -53,6 +54,7 @@ mod forks;
 #[doc(hidden)]
 pub mod fuzzing;
 mod health;
+mod inquiries;
 mod leadership;
 mod member_health;
 mod membership;
@@ -85,6 +87,3 @@ pub use self::health::consensus::log_record;
 pub use self::membership::joining::has_voted;
 pub use self::membership::roster::roster;
 pub use self::node::{Node, protocol};
-
-const _: () =
-    assert!(raftbank_ledger::LEVEL_MAX == raftbank_api::software::LEVEL_MAX, "rules and messages share their levels");

@@ -3,9 +3,11 @@
 //! The [driver](crate::driver) encrypts and authenticates them: a message that reaches the node is from the member it
 //! names, and is not a replay.
 
+use raftbank_api::consensus::Standing;
 use raftbank_api::member_health::{LeaderReport, MemberHealth};
 use raftbank_api::relay_list::RelayReport;
-use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
+use raftbank_api::survivor::LogEnd;
+use raftbank_api::{NodeReply, NodeRequest, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::{Message, Promise, Protocol};
 use raftbank_ledger::{Header, LEARNERS_MAX, NodeName, VOTERS_MAX};
@@ -13,15 +15,6 @@ use serde::{Deserialize, Serialize};
 
 /// The longest frame that a node accepts from a peer.
 pub const FRAME_BYTES_MAX: u64 = 8 << 20;
-
-/// The word in a beacon's announcement which says that its sender exchanges [`Body::Promises`].
-pub const CHECKS_PROMISES: &str = "promises";
-/// The feature level of the first binaries that do.
-pub(crate) const PROMISES_LEVEL: u32 = 4;
-/// The word in a beacon's announcement which says that its sender knows [`Body::Probe`] and [`Body::Report`].
-pub(crate) const ANSWERS_PROBES: &str = "probes";
-/// The feature level of the first binaries that do.
-pub(crate) const PROBES_LEVEL: u32 = 5;
 
 /// One message between two nodes.
 #[derive(Debug, Serialize, Deserialize)]
@@ -40,29 +33,26 @@ impl Envelope {
         encode(self)
     }
 
-    /// Extracts the call id from a `Forward` whose request this build cannot decode, so that it can still be refused.
-    pub(crate) fn forwarded_call(frame: &[u8]) -> Option<CallId> {
-        /// The incarnation, the clock, the body's variant and the call id.
-        const HEAD_BYTES: usize = 8 + 8 + 4 + 16;
-        const FORWARD: u32 = 1;
-        let (_, _, variant, call): (u64, u64, u32, CallId) = decode(frame.get(..HEAD_BYTES)?, FRAME_BYTES_MAX).ok()?;
-        (variant == FORWARD).then_some(call)
-    }
-
     /// Decodes a message.
     ///
     /// # Errors
-    /// The bytes are malformed, or use a variant that this build does not know.
+    /// The bytes are malformed.
     pub fn decode(frame: &[u8]) -> Result<Self, CodecError> {
         decode(frame, FRAME_BYTES_MAX)
     }
 }
 
-/// The content of a message. Append-only, like every type in it.
+/// The content of a message.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Body {
-    /// A consensus message at feature level 1.
-    Consensus(Message),
+    /// A consensus message.
+    Consensus {
+        /// The feature level that the receiver must support. A binary that supports less drops the message, so it never
+        /// sees a block that it would mistake for corruption, and gets no votes.
+        level: u32,
+        /// The message.
+        message: Message,
+    },
     /// A client's request on its way to the leader.
     Forward {
         /// Identifies the request in the response.
@@ -78,17 +68,7 @@ pub enum Body {
         reply: Option<NodeReply>,
     },
     /// A periodic liveness message to every peer.
-    Beacon {
-        /// The sender's applied height.
-        height: u64,
-        /// The name, version and feature level of its program ([`raftbank_api::software`]), and its
-        /// [standing](raftbank_api::consensus::Standing).
-        software: String,
-        /// The version of its latest member list.
-        members: u64,
-        /// Whether it lacks the disk space to go on or to restart.
-        is_out_of_space: bool,
-    },
+    Beacon(Box<Beacon>),
     /// Sent to a peer with an older member list, which might otherwise know none of the current leaders.
     Members {
         /// The list as the ledger encodes it.
@@ -134,15 +114,7 @@ pub enum Body {
         /// As in `SignHead`.
         key: [u8; 32],
     },
-    /// A consensus message above feature level 1. A binary that supports less drops it, and one of level 1 cannot
-    /// decode it. Such a binary thus never sees a block that it would mistake for corruption, and gets no votes.
-    ConsensusAt {
-        /// The level that the receiver must support.
-        level: u32,
-        /// As in `Consensus`.
-        message: Message,
-    },
-    /// Queries a peer's feature level and its outdated clients. Sent only to peers above level 1.
+    /// Queries a peer's feature level.
     Survey {
         /// The sender's monotonic time, which distinguishes a fresh response from a stale one.
         asked_ms: u64,
@@ -153,10 +125,8 @@ pub enum Body {
         asked_ms: u64,
         /// The highest feature level that the sender supports.
         level: u32,
-        /// Its connected clients that support a lower level.
-        old_clients: Vec<OldClient>,
     },
-    /// Tells a follower which entries of a proposed block are its forwarded requests. Sent only to peers of level 3.
+    /// Tells a follower which entries of a proposed block are its forwarded requests.
     Proposed {
         /// The index of the block's record.
         index: u64,
@@ -165,9 +135,9 @@ pub enum Body {
         /// In block order.
         inclusions: Vec<Inclusion>,
     },
-    /// The sender's relay list and routes. Sent only to peers of level 3; 0.4.0 skips it like any unknown variant.
+    /// The sender's relay list and routes.
     Relays(RelayReport),
-    /// What the two members can never lose. Not sent to peers whose beacon lacks the word [`CHECKS_PROMISES`].
+    /// What the two members can never lose.
     Promises {
         /// The receiver's incarnation, if the sender has met it. A recreated data directory is refused, not fenced.
         incarnation: Option<u64>,
@@ -176,11 +146,11 @@ pub enum Body {
         /// The sender's promise. `None` until it has checked itself against the receiver's memory, which it asks for.
         own: Option<Promise>,
     },
-    /// A step in the comparison of two chains. Not sent to peers whose beacon has no standing, such as 0.6.0.
+    /// A step in the comparison of two chains.
     Chain(ChainReport),
-    /// The leader's decision on which members work. Sent only to peers whose beacon has the word `probes`.
+    /// The leader's decision on which members work.
     Report(LeaderReport),
-    /// Asks the receiver to write to its disk and sync it. Sent to the same peers as `Report`.
+    /// Asks the receiver to write to its disk and sync it.
     Probe {
         /// The leader's term.
         term: u64,
@@ -196,6 +166,25 @@ pub enum Body {
         /// As in `Beacon`, but measured for this probe.
         is_out_of_space: bool,
     },
+}
+
+/// What a node regularly says about itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Beacon {
+    /// Its role, term and last applied block.
+    pub standing: Standing,
+    /// The end of its log. Only a recovery needs that, so a node with a leader leaves it out.
+    pub log_end: Option<LogEnd>,
+    /// The name and version of its program.
+    pub software: String,
+    /// The highest feature level that its program supports.
+    pub level_max: u32,
+    /// The version of its latest member list.
+    pub members: u64,
+    /// The numbers of the voters that it does not hear.
+    pub unheard: Vec<u16>,
+    /// Whether it lacks the disk space to go on or to restart.
+    pub is_out_of_space: bool,
 }
 
 /// What a node tells a peer about its chain. A size is a number of blocks.
@@ -225,36 +214,13 @@ pub enum Verdict {
 }
 
 impl Body {
-    /// Returns the lowest feature level that understands this message.
-    pub fn level(&self) -> u32 {
-        match self {
-            Self::Consensus(_)
-            | Self::Answer { .. }
-            | Self::Beacon { .. }
-            | Self::Members { .. }
-            | Self::SignHead { .. }
-            | Self::HeadSigned { .. }
-            | Self::Head { .. }
-            | Self::Refused { .. }
-            | Self::HaveHead { .. } => 1,
-            Self::Forward { request, .. } => request.level(),
-            Self::Survey { .. } | Self::Surveyed { .. } => 2,
-            Self::Proposed { .. } | Self::Relays(_) => 3,
-            Self::Promises { .. } | Self::Chain(_) => PROMISES_LEVEL,
-            Self::Report(_) | Self::Probe { .. } | Self::Probed { .. } => PROBES_LEVEL,
-            Self::ConsensusAt { level, .. } => *level,
-        }
-    }
-
     /// Returns the message's name, like [`Message::kind`].
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
+            Self::Consensus { message, .. } => message.kind(),
             Self::Forward { .. } => "forward",
             Self::Answer { .. } => "answer",
-            Self::Beacon { .. } | Self::Relays(_) | Self::Promises { .. } | Self::Chain(_) | Self::Report(_) => {
-                "heartbeat"
-            }
+            Self::Beacon(_) | Self::Relays(_) | Self::Promises { .. } | Self::Chain(_) | Self::Report(_) => "heartbeat",
             Self::Probe { .. } => "probe",
             Self::Probed { .. } => "probed",
             Self::Members { .. } => "members",
@@ -272,7 +238,7 @@ impl Body {
     /// Returns a summary for message traces. It shows only sizes and names, never a request's content.
     pub fn describe(&self, protocol: Protocol) -> String {
         match self {
-            Self::Consensus(message) | Self::ConsensusAt { message, .. } => {
+            Self::Consensus { message, .. } => {
                 let summary = message.describe(protocol);
                 let entries = message.records().iter().filter_map(|record| record.entry.as_ref());
                 let mut heights = entries.filter_map(|entry| Some(Header::of_block(entry).ok()?.height));
@@ -292,7 +258,7 @@ impl Body {
                 Some(error) => format!("responds to a forwarded request: {}", error.code),
             },
             Self::Answer { reply: None, .. } => "returns a forwarded request: not the leader".to_owned(),
-            Self::Beacon { height, .. } => format!("is alive, at block {height}"),
+            Self::Beacon(beacon) => format!("is alive, at block {}", beacon.standing.height),
             Self::Relays(_) => "reports its relays".to_owned(),
             Self::Promises { yours, .. } => format!("remembers that it has stored index {}", yours.index),
             Self::Chain(ChainReport { root: (size, _), .. }) => {

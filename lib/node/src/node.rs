@@ -23,13 +23,11 @@ use crate::forks::state::Fork;
 use crate::health::disk::DiskHealth;
 use crate::health::findings::Health;
 use crate::health::watchers::Watchers;
+use crate::inquiries::Inquiry;
 use crate::leadership::stalled_disk::FollowerLatency;
 use crate::leadership::state::{LeaderTransfer, Leadership};
 use crate::member_health::monitor::MemberMonitor;
-use crate::membership::key_check::KeyCheck;
 use crate::membership::roster::roster;
-use crate::membership::signer_check::SignerCheck;
-use crate::membership::survey::Survey;
 use crate::peers::divergence::Divergence;
 use crate::peers::relay_reports::RelayReports;
 use crate::peers::table::Peers;
@@ -76,9 +74,7 @@ pub struct Node {
     pub(crate) fencing: Fencing,
     pub(crate) fork: Option<Fork>,
     pub(crate) checkpoints: Checkpoints,
-    pub(crate) survey: Survey,
-    pub(crate) key_checks: Vec<KeyCheck>,
-    pub(crate) signer_checks: Vec<SignerCheck>,
+    pub(crate) inquiries: Vec<Inquiry>,
     pub(crate) watchers: Watchers,
     pub(crate) health: Health,
 }
@@ -137,9 +133,7 @@ impl Node {
             divergence: Divergence::default(),
             fencing: Fencing::default(),
             fork: None,
-            survey: Survey::default(),
-            key_checks: Vec::new(),
-            signer_checks: Vec::new(),
+            inquiries: Vec::new(),
             watchers: Watchers::default(),
             health: Health::default(),
             cx,

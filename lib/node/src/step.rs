@@ -56,7 +56,6 @@ impl Node {
                 self.checkpoints.forget_client(token);
                 self.tracker.forget_client(token);
             }
-            Event::OldClients(clients) => self.survey.set_old_clients(clients),
             Event::Synced { group } => self.synced(group),
             Event::StoreBusy { age_ms } => self.disk.store_busy(age_ms, &self.cx),
             Event::DiskSpace { is_out_of_space } => self.space_changed(is_out_of_space),
@@ -97,10 +96,7 @@ impl Node {
             }
         }
         self.review_fencing();
-        self.survey.tick(&self.peers, &mut self.cx);
-        self.conclude_surveys();
-        self.advance_key_checks();
-        self.advance_signer_checks();
+        self.advance_inquiries();
         self.checkpoints.expire(self.has_leader(), &mut self.cx);
         if self.leadership.is_leader() {
             self.checkpoints.collect_signatures(self.chain.state().members(), &mut self.cx);
@@ -124,7 +120,7 @@ impl Node {
         let is_idle = self.tracker.len() == 0
             && self.writer.is_idle()
             && self.checkpoints.is_idle()
-            && self.survey.is_idle()
+            && self.inquiries.is_empty()
             && self.divergence.disputed_index().is_none()
             && !self.leadership.is_stopping()
             && self.peers.has_announced(self.chain.height());
@@ -245,7 +241,9 @@ impl Node {
 
     fn role_changed(&mut self, role: Role, leader: Option<NodeId>, term: Term) {
         let was_deposed = self.leadership.update(role, leader, term);
-        let checks = self.monitor.take_if(|_| was_deposed).map_or_else(Vec::new, |monitor| monitor.checks);
+        if was_deposed {
+            self.monitor = None;
+        }
         if role == Role::Leader && self.monitor.is_none() {
             self.monitor = Some(MemberMonitor::new(self.engine.status().last_index, self.cx.now_ms()));
         }
@@ -255,11 +253,9 @@ impl Node {
         if was_deposed {
             // Queued requests go to the next leader. Blocks that were proposed wait until the log decides them.
             let transfers = self.transfer.take().map_or_else(Vec::new, |transfer| transfer.tickets);
-            let rekeys = self.key_checks.drain(..).map(|check| check.ticket);
-            let changes = rekeys.chain(self.signer_checks.drain(..).map(|check| check.ticket)).collect();
             let tickets =
-                [self.batcher.abandon(&mut self.cx), self.reads.abandon(), self.survey.abandon(), transfers, changes];
-            for ticket in tickets.concat().into_iter().chain(checks.into_iter().map(|(ticket, _)| ticket)) {
+                [self.batcher.abandon(&mut self.cx), self.reads.abandon(), self.abandon_inquiries(), transfers];
+            for ticket in tickets.concat() {
                 self.route(ticket);
             }
         }

@@ -1,17 +1,16 @@
 //! Completes the state machine's reply to a write with the details of a refusal, and a retry's reply with its recorded
 //! entry. Most replies need only the node's memory.
 
-use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ExecutedReply, HeldRow, NodeReply, RefusalCause};
+use raftbank_api::{ExecutedReply, HeldRow};
 use raftbank_ledger::{
     Account, Day, Entry, Money, Operation, Outcome, Pending, Refusal, RequestId, State, Step, accounts_named,
 };
 
 use crate::facts::Finder;
 use crate::warnings::period_unchanged;
-use crate::{Error, Position, Sink, Source, backdated, explain, recorded_cause};
+use crate::{Error, Position, Source, backdated, recorded_cause};
 
 /// Adds what `state` can tell. Returns whether the reply is complete without [`from_index`]. `today` is in the
 /// ledger's zone.
@@ -44,8 +43,7 @@ pub fn from_memory(reply: &mut ExecutedReply, state: &State, today: impl FnOnce(
 /// See [`Error`]. The dry run of a backdated sweep or draw is rejected if it is probably a mistake.
 pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day, is_recorded: bool) -> Result<(), Error> {
     let position = (reply.written.height, reply.written.index);
-    let is_recalled = reply.entry.is_empty();
-    if is_recalled {
+    if reply.entry.is_empty() {
         reply.entry = source.entry(Position::new(position.0, position.1))?.1.encode();
     }
     let entry = decode_entry(reply);
@@ -56,14 +54,6 @@ pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day, i
     if entry.outcome != Outcome::Committed {
         if request.transaction().is_some() {
             reply.cause = recorded_cause(&entry);
-        } else if is_recalled && reply.cause == RefusalCause::default() {
-            let needs_replay = Cell::new(false);
-            let decline = || {
-                needs_replay.set(true);
-                None::<()>
-            };
-            reply.cause = explain(source, &[position], decline, &NoProgress)?.remove(0);
-            reply.is_partial = needs_replay.get();
         }
         if let Some((payment, Money { asset, .. })) = exceeded_payment(&entry) {
             let total = source.refund_total(payment, 0..=source.head())?;
@@ -129,19 +119,4 @@ fn available(operation: &Operation, state: &State) -> Option<String> {
         _ => return None,
     };
     Some(format!("{funds} available"))
-}
-
-/// A write has a single reply.
-struct NoProgress;
-
-impl Sink for NoProgress {
-    fn send(&self, _: &NodeReply) {}
-
-    fn send_blocking(&self, _: &NodeReply) -> bool {
-        true
-    }
-
-    fn is_closed(&self) -> bool {
-        false
-    }
 }

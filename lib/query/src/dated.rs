@@ -8,9 +8,6 @@ use crate::source::visit;
 use crate::span::Bounds;
 use crate::{Error, Mentions, Position, Source};
 
-/// The index sorts these requests by day, so each batch in chain order costs a pass over all of them.
-const BATCH_POSITIONS: usize = 1 << 18;
-
 fn mentions<'a>(
     source: &'a impl Source,
     account: Option<&Account>,
@@ -40,31 +37,4 @@ pub fn extent(
         Ok(true)
     })?;
     Ok(extent)
-}
-
-/// Visits those from position `first` up to, but not including, block `end`.
-pub fn for_each(
-    source: &impl Source,
-    account: Option<&Account>,
-    bounds: Bounds,
-    (mut first, end): (Position, u64),
-    mut each: impl FnMut(Position) -> Result<(), Error>,
-) -> Result<(), Error> {
-    let end = Position::new(end, 0);
-    while first < end {
-        let mut batch = Vec::new();
-        let mut batch_end = end;
-        visit(mentions(source, account, bounds, first.height()..=end.height() - 1)?, |mention| {
-            batch.extend(Some(mention.position).filter(|position| (first..batch_end).contains(position)));
-            if batch.len() == 2 * BATCH_POSITIONS {
-                batch_end = *batch.select_nth_unstable(BATCH_POSITIONS).1;
-                batch.truncate(BATCH_POSITIONS);
-            }
-            Ok(true)
-        })?;
-        batch.sort_unstable();
-        batch.into_iter().try_for_each(&mut each)?;
-        first = batch_end;
-    }
-    Ok(())
 }

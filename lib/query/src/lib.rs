@@ -24,7 +24,6 @@ mod line_filter;
 pub mod listing;
 mod lookup;
 mod matching;
-mod movements;
 mod payment;
 mod position;
 mod posting;
@@ -35,6 +34,7 @@ mod refusals;
 mod related;
 mod report;
 mod row;
+mod rows;
 mod search;
 mod sink;
 mod source;
@@ -45,13 +45,12 @@ pub mod warnings;
 pub mod wire;
 mod words;
 
-use raftbank_api::route::IndexQuery;
-use raftbank_api::{FailKind, NodeReply};
+use raftbank_api::{FailKind, IndexQuery, NodeReply};
 pub use raftbank_api::{TagClause, Tags};
 use raftbank_ledger::{Account, RequestId};
 
 pub use self::account_metadata::{ACCOUNT_PAIRS_MAX, annotated, opened_accounts};
-pub use self::balances::{accounts_at, totals_at};
+pub use self::balances::{account_at, accounts_at, totals_at};
 pub use self::day::listed_day;
 pub use self::decimal::Decimal;
 pub use self::error::Error;
@@ -69,7 +68,6 @@ pub use self::position::Position;
 pub use self::posting::{Posting, Report, add_up, lineless_steps, post};
 pub use self::prefix::ReportPrefix;
 pub use self::proofs::{balance_proof, state_at};
-pub use self::refund::resolve_refund;
 pub use self::refusals::{explain, recorded_cause};
 pub use self::related::{HOLD_METADATA_KEY, related_holds};
 pub use self::report::history_page;
@@ -78,8 +76,6 @@ pub use self::sink::Sink;
 pub use self::source::{EachAccount, Mention, Mentions, Seek, Source};
 pub use self::turnover::turnover;
 
-use self::span::Span;
-
 /// Serves a query, and returns its final reply. Lists of all accounts come from [`accounts_at`].
 ///
 /// # Errors
@@ -87,34 +83,19 @@ use self::span::Span;
 pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
     let head = source.head();
     match query {
-        IndexQuery::EntryAt { height, index } => lookup::entry_at(source, *height, *index),
         IndexQuery::Entries(ids) => lookup::entries(source, ids),
-        IndexQuery::Details(id) => lookup::details(source, &parse_id(id)?),
         IndexQuery::Payment(query) => lifecycle::answer(source, query, sink),
-        IndexQuery::Block(height) => blocks::block(source, *height, head),
-        IndexQuery::BlockPrefix(height) => blocks::prefix(source, *height, head),
+        IndexQuery::Report(query) => report::page(source, query, sink),
+        IndexQuery::Search(search) => search::search(source, search, sink),
+        IndexQuery::Block { height, with_entries: true } => blocks::block(source, *height, head),
+        IndexQuery::Block { height, with_entries: false } => blocks::prefix(source, *height, head),
         IndexQuery::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),
         IndexQuery::Inclusion { height, size } => proofs::inclusion(source, *height, *size, head),
         IndexQuery::Consistency { old, new } => proofs::consistency(source, *old, *new, head),
         IndexQuery::Voters => proofs::voters(source, sink),
-        IndexQuery::BalanceProof { account, height, is_salted } => {
+        IndexQuery::BalanceProof { account, height } => {
             Account::parse(account)?;
-            balance_proof(account, &state_at(source, height.unwrap_or(head), head, sink)?, *is_salted)
-        }
-        IndexQuery::AccountAt { account, at } => balances::account_at(source, &Account::parse(account)?, *at),
-        IndexQuery::ResolveRefund(query) => resolve_refund(source, query),
-        IndexQuery::Report(query) => report::page(source, query, sink),
-        IndexQuery::Search { search, with_holds } => search::search(source, search, *with_holds, sink),
-        IndexQuery::Refunds(payment) => movements::refunds(source, &parse_id(payment)?, sink),
-        IndexQuery::HoldSteps { hold, before, limit } => {
-            movements::hold_steps(source, &parse_id(hold)?, *before, *limit, sink)
-        }
-        IndexQuery::Movements { account, from, to, after } => {
-            let account = account.as_deref().map(Account::parse).transpose()?;
-            movements::stream(source, account.as_ref(), Span { from: *from, to: *to }, *after, sink)
-        }
-        IndexQuery::History { account, from, to, window } => {
-            movements::history(source, &Account::parse(account)?, Span { from: *from, to: *to }, *window, sink)
+            balance_proof(account, &state_at(source, height.unwrap_or(head), head, sink)?)
         }
     }
 }

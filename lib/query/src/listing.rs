@@ -81,18 +81,19 @@ pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery)
         accounts: rows.into_iter().map(encoded).collect(),
         more: more + skipped.len() as u64,
         sums: sums.into_iter().map(|(asset, sum)| AccountState::new(asset, 0).with_balance(sum).encode()).collect(),
+        totals: query.with_totals.then(|| totals(snapshot, query).encode()),
     })
 }
 
 /// The sums over the accounts of all pages.
-pub fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> NodeReply {
+fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> Totals {
     let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
     let rows = snapshot.rows().chain(unused).map(|(account, state)| (account.as_str(), state));
     let mut totals = Totals::default();
     for state in query.matching(rows) {
         totals.add(state);
     }
-    NodeReply::Totals { height: snapshot.height, totals: totals.encode() }
+    totals
 }
 
 /// The sums under a [`ReportPrefix`].

@@ -43,19 +43,6 @@ pub fn unknown_request(id: &RequestId, height: u64) -> ApiError {
     ApiError::new(FailKind::Refused, "unknown_request", message)
 }
 
-pub fn entry_at(source: &impl Source, height: u64, index: u32) -> Result<NodeReply, Error> {
-    if height > source.head() {
-        return Err(Error::unknown_block(height, source.head()));
-    }
-    // To the source, a missing entry means corruption.
-    if index >= source.header(height)?.request_count {
-        let message = format!("block {height} has no request {index}");
-        return Err(Error::failed(FailKind::Refused, "unknown_request", message));
-    }
-    let position = Position::new(height, index);
-    Ok(NodeReply::Entry(row(source, position, &source.entry(position)?.1)?))
-}
-
 pub fn entries(source: &impl Source, ids: &[String]) -> Result<NodeReply, Error> {
     let mut rows = Vec::new();
     let mut covered = BTreeSet::new();
@@ -77,10 +64,6 @@ pub fn entries(source: &impl Source, ids: &[String]) -> Result<NodeReply, Error>
         }
     }
     Ok(NodeReply::Entries(EntriesReply { height: source.head(), done, rows }))
-}
-
-pub fn details(source: &impl Source, wanted: &RequestId) -> Result<NodeReply, Error> {
-    Ok(NodeReply::Details(Box::new(RequestState::read(source, wanted)?.into_reply(source)?)))
 }
 
 /// A request with holds and refund totals as of the source's head.

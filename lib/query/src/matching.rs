@@ -14,25 +14,19 @@ pub struct Matcher<'a> {
     words: Words,
     sees: &'a (dyn Fn(&Account) -> bool + Sync),
     is_restricted: bool,
-    inherits_metadata: bool,
 }
 
 impl<'a> Matcher<'a> {
     /// A matcher for a searcher who may read everything.
     pub fn new(query: &'a SearchQuery) -> Self {
         let words = Words::new(&query.text);
-        Self { query, words, sees: &|_| true, is_restricted: false, inherits_metadata: true }
+        Self { query, words, sees: &|_| true, is_restricted: false }
     }
 
     /// Restricts it to a searcher who may read only some accounts. A line between other accounts is not tested.
     #[must_use]
     pub fn restricted(self, sees: &'a (dyn Fn(&Account) -> bool + Sync)) -> Self {
         Self { sees, is_restricted: true, ..self }
-    }
-
-    /// Ignores inherited metadata.
-    pub(crate) fn without_inherited_metadata(self) -> Self {
-        Self { inherits_metadata: false, ..self }
     }
 
     /// Whether a row matches.
@@ -83,7 +77,7 @@ impl<'a> Matcher<'a> {
             if !accounts.into_iter().any(self.sees) {
                 return;
             }
-            let inherits = self.inherits_metadata && self.inherits(accounts);
+            let inherits = self.inherits(accounts);
             has_metadata = has_metadata || inherits && line_has_metadata(entry, &line, &query.metadata);
             has_account = has_account || accounts.into_iter().any(|account| self.is_wanted(account));
             has_amount = has_amount || is_amount(line.amount);

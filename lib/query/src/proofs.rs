@@ -83,21 +83,17 @@ pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error
 ///
 /// # Errors
 /// The name is invalid.
-pub fn balance_proof(account: &str, state: &State, is_salted: bool) -> Result<NodeReply, Error> {
+pub fn balance_proof(account: &str, state: &State) -> Result<NodeReply, Error> {
     let account = Account::parse(account)?;
-    let balance = proven(&account, state);
     let salt = state.account_salt(&account).map(|salt| salt.0);
-    Ok(if is_salted { NodeReply::SaltedBalanceAt { balance, salt } } else { NodeReply::BalanceAt(balance) })
-}
-
-fn proven(account: &Account, state: &State) -> BalanceAtReply {
     let height = state.tip().height;
-    let (state, proof) = state.prove(account);
+    let (state, proof) = state.prove(&account);
     let other = match proof.end {
         PlaceInTree::Other { key, value } => Some((key.0, value.0)),
         PlaceInTree::Value(_) | PlaceInTree::Empty => None,
     };
     let siblings = proof.siblings.into_iter().map(|hash| hash.0).collect();
     let state = state.map(|state| state.encode());
-    BalanceAtReply { account: account.as_str().to_owned(), state, height, other, siblings }
+    let account = account.to_string();
+    Ok(NodeReply::BalanceAt(Box::new(BalanceAtReply { account, state, height, other, siblings, salt })))
 }

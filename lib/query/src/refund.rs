@@ -3,13 +3,11 @@
 //! The single verb is used wherever it can do the job, because it works at feature level 1 and is what programs that
 //! follow the chain expect. Everything else is a transaction of one step.
 
+use raftbank_api::ApiError;
 use raftbank_api::causes::HAS_NO_STEP;
-use raftbank_api::{ApiError, FailKind, HeldRow, NodeReply, RefundQuery, RefundReply};
-use raftbank_ledger::{
-    Asset, Entry, Money, Operation, Original, Outcome, Refundable, Remainder, Request, RequestId, Step, Transaction,
-};
+use raftbank_ledger::{Asset, Entry, Money, Operation, Original, Outcome, Refundable, Remainder, RequestId};
 
-use crate::{Error, Facts, Freshness, Gathering, Source, parse_id};
+use crate::{Facts, Source};
 
 impl Facts {
     /// The payment as a refund step quotes it. A hold that a transaction placed needs no quote: the ledger knows it.
@@ -135,46 +133,4 @@ impl Facts {
     fn not_reversible(&self, payment: &RequestId, why: &str) -> ApiError {
         self.refusal("not_reversible", format!("{payment}: {why}"))
     }
-
-    fn resolve(
-        &self,
-        payment: RequestId,
-        id: Option<&RequestId>,
-        query: &RefundQuery,
-    ) -> Result<RefundReply, ApiError> {
-        let RefundQuery { step, as_step, .. } = *query;
-        let operation = match if as_step || step.is_some() { None } else { self.single_refund(&payment, id)? } {
-            Some(single) => single,
-            None => {
-                self.refundable_assets(&payment, step)?;
-                let step =
-                    Step::Refund { request: payment.clone(), step, amount: None, memo: String::new(), force: false };
-                let originals = Vec::from_iter(self.original(&payment).cloned());
-                Operation::Transaction(Box::new(Transaction::new(vec![step], originals)))
-            }
-        };
-        let refunded = self.refunded_holds(&payment, step);
-        let holds = self.holds.iter().filter(|(id, _)| refunded.contains(id));
-        let holds = holds.map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() }).collect();
-        let request = Request::new(payment, operation)
-            .map_err(|error| ApiError::new(FailKind::Usage, "bad_argument", error.to_string()))?;
-        Ok(RefundReply {
-            request: request.encode(),
-            holds,
-            is_recorded: id.is_some_and(|id| self.entries.contains_key(id)),
-        })
-    }
-}
-
-/// Answers `NodeRequest::ResolveRefund`, which clients of 0.4.0 send.
-///
-/// # Errors
-/// Those of [`Facts::single_refund`].
-pub fn resolve_refund(source: &impl Source, query: &RefundQuery) -> Result<NodeReply, Error> {
-    let payment = parse_id(&query.payment)?;
-    let id = query.id.as_deref().map(parse_id).transpose()?;
-    let facts = Gathering::of_refund(payment.clone(), query.step, id.clone()).read(source)?;
-    // Such a client sees to that itself.
-    let facts = Facts { freshness: Freshness::Current, ..facts };
-    facts.resolve(payment, id.as_ref(), query).map(NodeReply::Refund).map_err(Error::Rejected)
 }

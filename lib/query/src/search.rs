@@ -11,7 +11,7 @@ use raftbank_ledger::{Account, Entry, METADATA_PAIRS_MAX, RelatedHold};
 
 use crate::day::{block_day, listed_day, local_heights};
 use crate::line_filter::Sieve;
-use crate::movements::Rows;
+use crate::rows::Rows;
 use crate::sink::deliver;
 use crate::span::{Bounds, Span};
 use crate::wire::pairs;
@@ -39,8 +39,8 @@ struct Searcher<'a, S, K> {
     account: Option<&'a Account>,
     bounds: Bounds,
     rows: Rows<'a, S, K>,
-    /// The holds of the rows, not yet sent. `None` if the client does not take them.
-    holds: Option<Vec<RelatedHoldRow>>,
+    /// The holds of the rows, not yet sent.
+    holds: Vec<RelatedHoldRow>,
     found: u32,
     spent: u64,
     end: SearchEnd,
@@ -59,12 +59,10 @@ pub fn check_size(query: &SearchQuery) -> Result<(), Error> {
     Ok(())
 }
 
-/// Streams one page. Without `with_holds`, inherited metadata is not searched either: the client could not tell which
-/// line a match came from, and so whether its user may see that line.
+/// Streams one page.
 pub fn search(
     source: &impl Source,
     TaggedSearch { search: LineSearch { query, filter }, clauses, patterns, .. }: &TaggedSearch,
-    with_holds: bool,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     check_size(query)?;
@@ -78,12 +76,12 @@ pub fn search(
         source,
         sink,
         query,
-        matcher: if with_holds { Matcher::new(query) } else { Matcher::new(query).without_inherited_metadata() },
+        matcher: Matcher::new(query),
         sieve: Sieve::new(filter)?,
         account: account.as_ref(),
         bounds,
         rows: Rows::new(source, sink),
-        holds: with_holds.then(Vec::new),
+        holds: Vec::new(),
         found: 0,
         spent: 0,
         end: SearchEnd { next: None, time_ms: 0, examined: 0 },
@@ -214,20 +212,17 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
     }
 
     fn push_hold(&mut self, position: Position, hold: &RelatedHold) -> Result<(), Error> {
-        let Some(holds) = &mut self.holds else { return Ok(()) };
         let row = hold_row(position, hold);
         let inherited = row.metadata.iter().chain(&row.capture_metadata);
         // The client keeps a page in memory, and one entry can inherit megabytes.
         self.spent += inherited.map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>() / BYTES_PER_COST;
-        holds.push(row);
-        if holds.len() >= HOLDS_PER_REPLY { self.flush_holds() } else { Ok(()) }
+        self.holds.push(row);
+        if self.holds.len() >= HOLDS_PER_REPLY { self.flush_holds() } else { Ok(()) }
     }
 
     fn flush_holds(&mut self) -> Result<(), Error> {
-        match self.holds.as_mut().map(std::mem::take) {
-            Some(rows) if !rows.is_empty() => deliver(self.sink, &NodeReply::RelatedHolds { rows }),
-            _ => Ok(()),
-        }
+        let rows = std::mem::take(&mut self.holds);
+        if rows.is_empty() { Ok(()) } else { deliver(self.sink, &NodeReply::RelatedHolds { rows }) }
     }
 }
 

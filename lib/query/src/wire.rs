@@ -5,7 +5,7 @@ use raftbank_ledger::{Account, Amount, Asset, Day, DecodeError, LineKind, Metada
 
 use crate::{Moved, Part, Payment, Posting};
 
-fn invalid<E: ToString>(field: &'static str) -> impl Fn(E) -> DecodeError {
+pub(crate) fn invalid<E: ToString>(field: &'static str) -> impl Fn(E) -> DecodeError {
     move |why| DecodeError::Field { field, why: why.to_string() }
 }
 

@@ -69,8 +69,8 @@ pub fn handshakes() -> [Vec<u8>; 3] {
     let software = "s".to_owned();
     let api = |answer| spell(&answer);
     [
-        spell(&ClientHello { software: software.clone(), daemon: Daemon::Node }),
-        api(ServerHello::Welcome { software, in_flight_max: 5, patience_ms: 6 }),
+        spell(&ClientHello { daemon: Daemon::Node }),
+        api(ServerHello::Welcome { software, cluster: None, knows_leader: true, in_flight_max: 5, patience_ms: 6 }),
         api(ServerHello::Refuse { code, message }),
     ]
 }

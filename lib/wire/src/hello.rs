@@ -47,8 +47,6 @@ impl Greeting for ServerHello {
 /// The first frame of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClientHello {
-    /// Name and version.
-    pub software: String,
     /// The daemon that it expects.
     pub daemon: Daemon,
 }
@@ -66,6 +64,10 @@ pub(crate) enum ServerHello {
     /// The client is accepted.
     Welcome {
         software: String,
+        /// A node's cluster identity.
+        cluster: Option<[u8; 32]>,
+        /// Whether a node knows a leader. A [notice](crate::leader_notice) reports each change.
+        knows_leader: bool,
         in_flight_max: u32,
         /// The longest that a response may take with this daemon's timeouts. A client that waits less may miss it.
         patience_ms: u32,
@@ -204,7 +206,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(60);
 
     fn hello() -> ClientHello {
-        ClientHello { software: "s".into(), daemon: Daemon::Relay }
+        ClientHello { daemon: Daemon::Relay }
     }
 
     fn checked(bytes: impl AsRef<[u8]>) -> Vec<u8> {
@@ -214,10 +216,16 @@ mod tests {
 
     #[test]
     fn golden_bytes() {
-        assert_eq!(spell(&hello()), checked(b"rbnk-api\x00\x02\x01\0\0\0\0\0\0\0s\x01\0\0\0"));
+        assert_eq!(spell(&hello()), checked(b"rbnk-api\x00\x02\x01\0\0\0"));
         assert_eq!(
-            spell(&ServerHello::Welcome { software: "s".into(), in_flight_max: 5, patience_ms: 6 }),
-            checked(b"rbnk-api\x00\x02\0\0\0\0\x01\0\0\0\0\0\0\0s\x05\0\0\0\x06\0\0\0")
+            spell(&ServerHello::Welcome {
+                software: "s".into(),
+                cluster: None,
+                knows_leader: true,
+                in_flight_max: 5,
+                patience_ms: 6
+            }),
+            checked(b"rbnk-api\x00\x02\0\0\0\0\x01\0\0\0\0\0\0\0s\0\x01\x05\0\0\0\x06\0\0\0")
         );
         assert_eq!(
             spell(&ServerHello::Refuse { code: "c".into(), message: "m".into() }),
@@ -228,7 +236,13 @@ mod tests {
     #[tokio::test]
     async fn handshake_exchanges_both_hellos() {
         let (mut client, mut server) = tokio::io::duplex(64);
-        let answer = ServerHello::Welcome { software: "s".into(), in_flight_max: 5, patience_ms: 6 };
+        let answer = ServerHello::Welcome {
+            software: "s".into(),
+            cluster: None,
+            knows_leader: true,
+            in_flight_max: 5,
+            patience_ms: 6,
+        };
         let sent = answer.clone();
         let task = tokio::spawn(async move {
             let hello: ClientHello = read(&mut server, LIMIT).await.unwrap();

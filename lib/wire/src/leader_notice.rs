@@ -1,7 +1,6 @@
 //! Keeps the clients of a node informed of whether it knows a leader, at no cost to their requests.
 //!
-//! A client subscribes with a word in its hello. The node's hello then gives the current state, and a frame with a
-//! reserved id reports each change. A node before 0.8.0 says nothing, and is assumed to know a leader.
+//! The node's hello gives the current state, and a frame with a reserved id reports each change.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -12,16 +11,8 @@ use crate::envelope::MORE;
 use crate::frame::Frame;
 use crate::queue::Queue;
 
-/// The word in a client's hello that subscribes to the notices.
-pub const SUBSCRIBE: &str = "leader-notices";
-/// The word in the hello of a node that knows no leader.
-pub const LEADERLESS: &str = "leaderless";
 /// The id of a notice. Its body is one byte: 1 if the node now knows a leader, and otherwise 0.
 pub const NOTICE_ID: u64 = u64::MAX;
-
-pub fn has_word(announcement: &str, word: &str) -> bool {
-    announcement.split(' ').any(|other| other == word)
-}
 
 /// Queues a notice for each change. Changes coalesce while the client's queue is full.
 pub async fn send_changes(knows_leader: Option<watch::Receiver<bool>>, queue: &Queue) -> Infallible {

@@ -25,7 +25,6 @@ pub mod hello;
 pub mod inquiry;
 mod leader_notice;
 pub mod link;
-pub mod old_clients;
 pub mod paths;
 #[cfg(test)]
 mod properties;
@@ -42,7 +41,3 @@ pub mod user_names;
 /// Messages are encoded by position, so another version could misread them. The first change to any message after a
 /// release therefore raises this number, and the one in the prologue of `raftbank-channel`.
 pub const PROTOCOL_VERSION: u16 = 2;
-
-// The types in the signatures of `raftbank-client` were released under this path.
-#[doc(hidden)]
-pub use raftbank_api as api;

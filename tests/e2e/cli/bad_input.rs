@@ -6,11 +6,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use raftbank_api::{FailKind, NodeRequest, Reply};
+use raftbank_api::{FailKind, NodeRequest, Reply, Write};
 use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
 use raftbank_tests::binaries::program;
-use raftbank_tests::cluster::TIMEOUT;
-use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::cluster::{Cluster, Plan, TIMEOUT};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};
 use raftbank_tests::members::public;
@@ -193,7 +192,7 @@ async fn malformed_requests_from_another_client_reach_no_block() {
     let mut bad = vec![Vec::new(), vec![0; 100], vec![0xff; 100], [&good[..], &[0]].concat()];
     bad.extend((0..good.len()).map(|length| good[..length].to_vec()));
     for bytes in bad {
-        let query = NodeRequest::Write { request: bytes.clone(), by: String::new(), timeout_ms: 5_000 };
+        let query = NodeRequest::from(Write::one(bytes.clone())).within(5_000);
         let reply = client.call(&query, Duration::from_secs(10)).await.unwrap();
         let kind = reply.error().map(|error| error.kind);
         assert_eq!(kind, Some(FailKind::Usage), "{bytes:?} got {reply:?}");

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
+use raftbank_api::{Consistency, DaemonRequest, StateQuery};
 use raftbank_client::RelayClient;
 use raftbank_client::api::{NodeRequest, PartitionCommand, RelayRequest};
 use raftbank_tests::binaries::program;
@@ -35,11 +36,15 @@ async fn member_without_a_relay_names_faults_and_lets_only_root_change_them() {
     }
     prints("--timeout 300ms balance a0", "next: bankctl partition heal");
     prints("partition", "n1,n2 / n3");
-    let read = NodeRequest::Balance { account: "a0".into(), local: false, timeout_ms: 50 };
+    let read = NodeRequest::read(
+        StateQuery::Account { account: "a0".into(), with_metadata: false },
+        Consistency::Linearizable,
+    )
+    .within(50);
     let reply = cluster.client(2).await.unwrap().call(&read, TIMEOUT).await.unwrap();
     assert!(format!("{reply:?}").contains(NAMED), "every client is told: {reply:?}");
     if !rustix::process::geteuid().is_root() {
-        let heal = NodeRequest::ToRelay(RelayRequest::Partition(PartitionCommand::Heal));
+        let heal = NodeRequest::from(DaemonRequest::ToRelay(RelayRequest::Partition(PartitionCommand::Heal)));
         return assert_eq!(cluster.node(2).ask(heal).await.unwrap_err().code, "not_permitted");
     }
 

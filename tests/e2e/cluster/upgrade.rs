@@ -1,24 +1,10 @@
 //! `bankctl upgrade` with real processes.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::os::unix::net::UnixStream;
 
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::eventually;
 use serde_json::{Value, json};
-
-/// A client that announces no feature level.
-fn old_client(cluster: &Cluster, node: usize) -> UnixStream {
-    let mut hello = b"rbnk-api".to_vec();
-    hello.extend(raftbank_wire::PROTOCOL_VERSION.to_be_bytes());
-    hello.extend(b"\x13\0\0\0\0\0\0\0raftbank-wire/0.2.0\0\0\0\0");
-    hello.extend(crc32fast::hash(&hello).to_le_bytes());
-    let mut stream = UnixStream::connect(cluster.socket(node)).unwrap();
-    stream.write_all(&[&u32::try_from(hello.len()).unwrap().to_be_bytes(), &hello[..]].concat()).unwrap();
-    stream.read_exact(&mut [0; 4]).unwrap();
-    stream
-}
 
 #[tokio::test]
 async fn finalize_is_idempotent_and_survives_restarts() {
@@ -50,19 +36,7 @@ async fn finalize_is_idempotent_and_survives_restarts() {
     assert_eq!(ctl.fails(3, &["upgrade", "finalize", "--force"]).unwrap(), "upgrade_required");
     cluster.start_node(other).unwrap();
     cluster.converged().await.unwrap();
-    let _connected = old_client(&cluster, other);
-    let mut refusal = Value::Null;
-    eventually("only the old client is in the way", || {
-        refusal = ctl.object(&["upgrade", "finalize"]).unwrap().1;
-        refusal["error"]["code"] != "upgrade_required"
-    });
-    assert_eq!(refusal["error"]["code"], "old_clients", "{refusal}");
-    assert!(
-        refusal["error"]["message"].as_str().unwrap().contains(&format!("pid {}", std::process::id())),
-        "{refusal}"
-    );
-
-    assert_eq!(ctl.json(&["upgrade", "finalize", "--force"]).unwrap()["changed"], true);
+    eventually("every member responds", || ctl.object(&["upgrade", "finalize"]).unwrap().1["changed"] == true);
     assert_eq!(ctl.json(&["upgrade", "finalize"]).unwrap()["changed"], false);
     eventually("the backfill ends without a write", || blinded() == Some(json!("ok")));
     cluster.converged().await.unwrap();

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use raftbank_api::{ApiError, Interest, MemberPart, NodeReply, NodeRequest, WatchEvent, When, WriteOutcome, Written};
+use raftbank_api::{
+    ApiError, Consistency, IndexQuery, Interest, MemberPart, NodeQuery, NodeReply, NodeRequest, WatchEvent, When,
+    WriteOutcome, Written,
+};
 use raftbank_ledger::{AccountState, Block};
 use raftbank_tests::members;
 use raftbank_tests::wait::{POLL_TIMEOUT, until};
@@ -52,7 +55,7 @@ async fn transfer_replicates_and_survives_a_clean_restart() {
 /// Streams the events and blocks of five more transfers.
 async fn events_and_blocks_are_streamed(cluster: &Fixture) {
     let client = cluster.connect(0).await;
-    let mut events = client.stream(&NodeRequest::Watch(Interest::Balances)).await;
+    let mut events = client.stream(&NodeRequest::from(NodeQuery::Watch(Interest::Balances))).await;
     for number in 0..5 {
         cluster.pay(1, &format!("b-{number}")).await;
     }
@@ -68,7 +71,9 @@ async fn events_and_blocks_are_streamed(cluster: &Fixture) {
     }
     assert_eq!(seen, [31, 32, 33, 34, 35]);
 
-    let mut stream = client.stream(&NodeRequest::Blocks { from: When::Height(2), to: None }).await;
+    let mut stream = client
+        .stream(&NodeRequest::read(IndexQuery::Blocks { from: When::Height(2), to: None }, Consistency::Local))
+        .await;
     let mut previous = None;
     let mut count = 0;
     while let Some(item) = stream.recv().await {
@@ -86,9 +91,18 @@ async fn events_and_blocks_are_streamed(cluster: &Fixture) {
     assert_eq!(count, 5);
 
     for (request, wanted) in [
-        (NodeRequest::Block { height: 1000 }, "unknown_block"),
-        (NodeRequest::Blocks { from: When::Height(3), to: Some(When::Height(2)) }, "bad_range"),
-        (NodeRequest::Blocks { from: When::Height(1000), to: None }, "bad_range"),
+        (
+            NodeRequest::read(IndexQuery::Block { height: 1000, with_entries: true }, Consistency::Local),
+            "unknown_block",
+        ),
+        (
+            NodeRequest::read(
+                IndexQuery::Blocks { from: When::Height(3), to: Some(When::Height(2)) },
+                Consistency::Local,
+            ),
+            "bad_range",
+        ),
+        (NodeRequest::read(IndexQuery::Blocks { from: When::Height(1000), to: None }, Consistency::Local), "bad_range"),
     ] {
         let none = cluster.call(0, request).await;
         assert!(matches!(none, NodeReply::Failed(ApiError { ref code, .. }) if code == wanted), "{none:?}");

@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use raftbank_api::{NodeReply, NodeRequest, StatusReply, WriteOutcome, Written};
+use raftbank_api::{NodeReply, NodeRequest, StatusReply, Write, WriteOutcome, Written};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
 use raftbank_tests::cluster::{Cluster, Plan};
@@ -168,7 +168,7 @@ pub async fn write(
     limit: Duration,
 ) -> Result<NodeReply, ClientError> {
     let request = Request::new(RequestId::parse(id).unwrap(), operation).unwrap().encode();
-    client.call(&NodeRequest::Write { request, by: String::new(), timeout_ms: 30_000 }, limit).await
+    client.call(&NodeRequest::from(Write::one(request)).within(30_000), limit).await
 }
 
 pub fn transfer(from: &str, to: &str, amount: u64) -> Operation {

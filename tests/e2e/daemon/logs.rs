@@ -32,7 +32,7 @@ async fn descriptor_exhaustion_is_reported_to_clients_and_logged_once() {
         assert!(matches!(&refused, ClientError::Refused { message, .. } if *message == reason), "{refused:?}");
     }
     // Connected clients are still served, and new ones as soon as a descriptor is free.
-    let reply = clients[0].call(&NodeRequest::Status, POLL_TIMEOUT).await;
+    let reply = clients[0].call(&NodeRequest::STATUS, POLL_TIMEOUT).await;
     assert!(matches!(reply, Ok(NodeReply::Status(_))), "{reply:?}");
     clients.clear();
     cluster.pay(0, "after").await;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, Write};
 use raftbank_ledger::{Request, RequestId};
 use raftbank_tests::cluster::Plan;
 
@@ -23,7 +23,7 @@ async fn locked_or_foreign_data_directory_is_refused() {
     // Exit code 1 is retried: after a disk hang, the previous process may still hold the lock.
     assert_exit(&cluster.output(0, &[]), 1, &["in use"]);
     assert_exit(&cluster.output(0, &["--init"]), 2, &["n1"]);
-    assert!(client.call(&NodeRequest::Status, Duration::from_secs(30)).await.is_ok(), "the running node is unharmed");
+    assert!(client.call(&NodeRequest::STATUS, Duration::from_secs(30)).await.is_ok(), "the running node is unharmed");
 
     // n2's configuration with n3's data directory.
     cluster.reconfigure(1, "/n2.data", "/n3.data");
@@ -80,7 +80,7 @@ async fn node_with_another_genesis_is_rejected_without_harm() {
     // The rejected node reports "not executed", because the request never left it.
     let id = RequestId::parse("g-2").unwrap();
     let request = Request::new(id, transfer("alice", "bob", 1)).unwrap().encode();
-    let reply = cluster.call(2, NodeRequest::Write { request, by: String::new(), timeout_ms: 300 }).await;
+    let reply = cluster.call(2, NodeRequest::from(Write::one(request)).within(300)).await;
     assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })), "{reply:?}");
 }
 

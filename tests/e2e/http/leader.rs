@@ -9,7 +9,7 @@ use raftbank_tests::gateway::Gateway;
 use raftbank_tests::tap::Tap;
 
 /// The request with which the gateway checks that a node has a quorum.
-const QUORUM_PROBE: &str = "Keys";
+const QUORUM_PROBE: &str = "ReadIndex";
 
 /// Waits until the gateway has acted on the result of a new probe, which it has once it sends the next probe.
 fn wait_for_two_probes(tap: &Tap) {

@@ -85,7 +85,7 @@ async fn a_hold_that_grows_after_the_check_is_refused_at_execution() {
     assert_eq!(api.outcome(&till, "/v1/holds/old/post", "before", &json!({})), "201", "level 2 takes no limit");
     // The gateway has seen level 2, and must not rely on that.
     let node = api.cluster.node(0).within(PATIENCE);
-    node.finalize(&request_id("upgrade").unwrap(), 3, true).await.unwrap();
+    node.finalize(&request_id("upgrade").unwrap(), 3).await.unwrap();
     api.commit("/v1/transactions", "first", &steps([part("open", "10")]));
 
     let fee = || op("transfer", transfer("a1", "a2", "30"));

@@ -85,7 +85,7 @@ async fn unused_and_foreign_ids_fail_alike_without_a_quorum() {
     let (api, tap) = tapped().await;
     let stranger = add_stranger(&api);
     // A client does not retry this kind of error, so the test waits for no timeout.
-    tap.fail(&["Keys", "Balance"], &ApiError::new(FailKind::Corruption, "no_quorum", "the check has failed"));
+    tap.fail(&["Height", "ReadIndex"], &ApiError::new(FailKind::Corruption, "no_quorum", "the check has failed"));
     let mut wrong = Vec::new();
     for lookup in LOOKUPS {
         let unused = look_up(&api, &tap, &stranger, lookup, "unused");
@@ -103,7 +103,7 @@ async fn unused_and_foreign_ids_fail_alike_without_a_quorum() {
 }
 
 #[tokio::test]
-async fn lookup_at_a_node_that_is_behind_waits_for_refunds_captures_and_new_ids() {
+async fn lookup_includes_what_is_committed_before_its_quorum_check() {
     let (api, tap) = tapped().await;
     api.commit("/v1/transfers", "paid", &transfer("a0", "a1", "10"));
     api.commit("/v1/holds", "held", &hold("a0", "a1", "10"));
@@ -118,21 +118,18 @@ async fn lookup_at_a_node_that_is_behind_waits_for_refunds_captures_and_new_ids(
         for _ in 0..2 {
             api.get("/v1/requests/paid");
         }
-        // The gateway hears that the next block is committed, but its node gets that block only during the lookup.
-        tap.claim_committed(api.height() + 1);
+        // Its node gets the next block between that read and the check.
+        tap.delay("Height");
         tap.take();
         let answer = thread::scope(|scope| {
             let lookup = scope.spawn(|| api.get(&format!("/v1/requests/{id}")));
-            let mut requests = 0;
-            eventually("the gateway to wait for its node", || {
-                requests += tap.take().len();
-                requests > 3 || lookup.is_finished()
-            });
+            eventually("the gateway's check", || tap.take().contains(&"Height".to_owned()));
             api.cluster.ctl(0).json(write).unwrap();
+            tap.heal();
             lookup.join().unwrap()
         });
-        // On a busy machine the gateway may give up first. It must then say so, or ask the real quorum.
-        let gave_up = tap.take().contains(&"Balance".to_owned()) || answer.json["stale"] == true;
+        // On a busy machine the gateway may give up first. It must then say so.
+        let gave_up = answer.json["stale"] == true;
         assert!(gave_up || answer.json.pointer(field) == Some(&json!(expected)), "{id}: {}", answer.text);
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftbank_client::api::Many;
 use raftbank_client::ledger::{Account, Asset, Leg, Money, Operation, Refusal, Request};
-use raftbank_client::{Decided, account, money, request, request_id};
+use raftbank_client::{account, money, request, request_id};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use serde_json::{Value, json};
 
@@ -146,7 +146,9 @@ async fn later_requests_do_not_change_the_blamed_account() {
         tokio::time::sleep(Duration::from_millis(5)).await;
         node.write(&request(id(7), None, pay("a2", "a3", 1)).unwrap()).await.unwrap();
 
-        let culprit = node.culprit(Decided { operation: &refused, hold: None, written: &written }).await;
+        let retry = node.execute(&request(id(5), None, refused).unwrap(), Default::default()).await.unwrap();
+        assert_eq!((retry.written.height, retry.written.index), (written.height, written.index));
+        let culprit = retry.culprit;
         let (leg, account) = wanted.map(|(leg, account)| (leg, name(account))).unzip();
         assert_eq!((culprit.leg, culprit.account), (leg, account), "case {case}");
     }

@@ -67,6 +67,7 @@ async fn healed_follower_distinguishes_a_duplicate_from_a_first_attempt() {
         }
         heal(&cluster).await.unwrap();
     };
-    let (repeat, first, ()) = tokio::join!(follower.submit(&repeat), follower.submit(&first), healed);
+    let (repeat, first, ()) =
+        tokio::join!(follower.write_with_balances(&repeat), follower.write_with_balances(&first), healed);
     assert_eq!([repeat.unwrap().0.duplicate, first.unwrap().0.duplicate], [true, false]);
 }

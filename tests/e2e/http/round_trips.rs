@@ -67,7 +67,7 @@ async fn every_write_and_retry_has_its_effects_after_at_most_one_read() {
             rows[9]["to"] = json!("nobody");
             let results = api.post("/v1/transfers/batch", "batch", &json!({ "transfers": rows })).json;
             assert_eq!(summary(&results["results"][9]), "unknown_account nobody");
-            assert_eq!(tap.take(), ["Facts", "ExecuteMany"]);
+            assert_eq!(tap.take(), ["Facts", "Batch"]);
         }
         for (path, id, body, expected) in writes() {
             assert_eq!(summary(&send(&format!("{path}?dry_run=true"), id, &body)), expected, "{round}: dry {id}");
@@ -76,7 +76,7 @@ async fn every_write_and_retry_has_its_effects_after_at_most_one_read() {
             let sent = tap.take();
             assert_eq!(summary(&answer), expected, "{round}: {answer}");
             assert_eq!(answer["duplicate"], round != "first", "{round}: {answer}");
-            assert!(sent == ["Execute"] || sent == ["Facts", "Execute"], "{round} {id}: {sent:?}");
+            assert!(sent == ["Write"] || sent == ["Facts", "Write"], "{round} {id}: {sent:?}");
         }
     }
 }
@@ -88,19 +88,19 @@ async fn sweep_and_dated_refund_take_no_read_for_their_checks() {
     api.commit("/v1/transfers", "old", &with(transfer("a0", "a1", "5"), "date", "2020-01-01"));
     tap.take();
     ctl.json(&["refund", "old", "--date", "2020-01-02", "--id", "back"]).unwrap();
-    assert_eq!(tap.take(), ["Facts", "Execute"]);
+    assert_eq!(tap.take(), ["Facts", "Write"]);
     ctl.json(&["sweep", "a0", "a1", "--id", "sweep"]).unwrap();
-    assert_eq!(tap.take(), ["Execute"]);
+    assert_eq!(tap.take(), ["Write"]);
 }
 
 #[tokio::test]
 async fn a_node_that_is_behind_pays_no_file_whose_ids_it_cannot_check() {
     let (api, tap) = tapped().await;
     let ctl = Ctl::new(&tap.socket, &api.cluster.relay_socket(), api.cluster.dir());
-    tap.fail(&["Status"], &ApiError::unless_reached(0, 1).unwrap_err());
+    tap.fail(&["Facts"], &ApiError::unless_reached(0, 1).unwrap_err());
     let output = ctl.run_with(&["transfer", "--batch", "-"], b"from,to,amount,id\na0,a1,5.00,1017\n").unwrap();
     assert_eq!(output.status.code(), Some(4), "{output:?}");
-    assert!(!tap.take().contains(&"ExecuteMany".to_owned()));
+    assert!(!tap.take().contains(&"Batch".to_owned()));
 }
 
 #[tokio::test]

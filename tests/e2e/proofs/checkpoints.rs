@@ -5,15 +5,17 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, BalanceAtReply, FailKind, MemberStatus, NodeReply, NodeRequest, VerifiedReply};
+use raftbank_api::{
+    ApiError, BalanceAtReply, Consistency, DaemonRequest, FailKind, IndexQuery, MemberStatus, NodeQuery, NodeReply,
+    NodeRequest, StateQuery, VerifiedReply,
+};
 use raftbank_ledger::{AccountState, Block, Hash, NodeName, merkle};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, VerifierKey, node_key_name,
 };
 use raftbank_tests::binaries::program;
-use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::cluster::network::{heal, partition};
-use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
+use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, TIMEOUT, name};
 use raftbank_tests::load::{Fate, transfer, write};
 use raftbank_wire::client::NodeConnection;
 
@@ -56,7 +58,9 @@ async fn pay(cluster: &Cluster, node: usize, id: &str) -> u64 {
 }
 
 async fn block(cluster: &Cluster, node: usize, height: u64) -> Block {
-    let reply = call(cluster, node, NodeRequest::Block { height }).await;
+    let reply =
+        call(cluster, node, NodeRequest::read(IndexQuery::Block { height, with_entries: true }, Consistency::Local))
+            .await;
     let NodeReply::Block { bytes } = reply else { panic!("{reply:?}") };
     Block::decode(&bytes).unwrap()
 }
@@ -75,7 +79,7 @@ async fn keys(cluster: &Cluster, node: usize) -> Keys {
 
 /// A node's checkpoint of at least `size_min` blocks, verified against `keys`.
 async fn checkpoint(cluster: &Cluster, node: usize, size_min: u64, keys: &Keys) -> Checkpoint {
-    let reply = call(cluster, node, NodeRequest::Checkpoint { size_min, timeout_ms: 20_000 }).await;
+    let reply = call(cluster, node, NodeRequest::from(NodeQuery::Checkpoint { size_min }).within(20_000)).await;
     let NodeReply::Checkpoint { note } = reply else { panic!("{}: {reply:?}\n{}", name(node), cluster.logs()) };
     let checkpoint = Checkpoint::parse(&note).unwrap();
     assert!(checkpoint.head.size >= size_min);
@@ -93,14 +97,18 @@ async fn hashes(cluster: &Cluster, node: usize, request: NodeRequest) -> Vec<Has
 async fn check_proofs(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, old: &Head, keys: &Keys) {
     let Head { size, root, .. } = checkpoint.head;
     for height in [0, size / 2, size - 1] {
-        let proof = hashes(cluster, node, NodeRequest::Inclusion { height, size }).await;
+        let proof =
+            hashes(cluster, node, NodeRequest::read(IndexQuery::Inclusion { height, size }, Consistency::Local)).await;
         let leaf = merkle::leaf_hash(&block(cluster, node, height).await.hash().0);
         assert_eq!(merkle::root_by_inclusion(leaf, height, size, &proof).unwrap(), root);
         for account in ["a0", "nobody", "world"] {
-            let query = NodeRequest::SaltedBalanceAt { account: account.to_owned(), height };
+            let query = NodeRequest::read(
+                IndexQuery::BalanceProof { account: account.to_owned(), height: Some(height) },
+                Consistency::Local,
+            );
             let last = stream(cluster, node, query).await.pop();
-            let Some(NodeReply::SaltedBalanceAt { balance, salt }) = last else { panic!("{last:?}") };
-            let BalanceAtReply { account, state, height, other, siblings } = balance;
+            let Some(NodeReply::BalanceAt(balance)) = last else { panic!("{last:?}") };
+            let BalanceAtReply { account, state, height, other, siblings, salt } = *balance;
             let state = state.map(|state| AccountState::decode(&state).unwrap());
             let proof = BalanceProof {
                 salt: salt.map(raftbank_ledger::Salt),
@@ -115,7 +123,12 @@ async fn check_proofs(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, o
             assert_eq!(state.is_some(), account != "nobody");
         }
     }
-    let hashes = hashes(cluster, node, NodeRequest::Consistency { old: old.size, new: size }).await;
+    let hashes = hashes(
+        cluster,
+        node,
+        NodeRequest::read(IndexQuery::Consistency { old: old.size, new: size }, Consistency::Local),
+    )
+    .await;
     let proof = ConsistencyProof { old_size: old.size, hashes, new: checkpoint.clone() };
     proof.check(old, Some(keys)).unwrap();
 }
@@ -133,8 +146,10 @@ async fn checkpoints_survive_leader_loss_but_need_a_quorum() {
         let checkpoint = checkpoint(&cluster, node, first + 1, &keys).await;
         check_proofs(&cluster, node, &checkpoint, &checkpoint.head, &keys).await;
         heads.push(checkpoint.head);
-        let found = call(&cluster, node, NodeRequest::Find { id: "first".to_owned() }).await;
-        assert_eq!(found, NodeReply::Found { height: first, index: 0 });
+        let found =
+            call(&cluster, node, NodeRequest::read(StateQuery::Ids(vec!["first".to_owned()]), Consistency::Local))
+                .await;
+        assert!(matches!(&found, NodeReply::Ids(ids) if ids.rows[0].position == Some((first, 0))), "{found:?}");
     }
 
     // After the leader dies, the others continue and prove that they extend the same chain.
@@ -163,7 +178,7 @@ async fn checkpoints_survive_leader_loss_but_need_a_quorum() {
     let newer = checkpoint(&cluster, alive[0], third + 1, &keys).await;
     assert!(newer.head.size > restarted.head.size);
     let begun = Instant::now();
-    let query = NodeRequest::Checkpoint { size_min: third + 1, timeout_ms: SHORT_MS };
+    let query = NodeRequest::from(NodeQuery::Checkpoint { size_min: third + 1 }).within(SHORT_MS);
     let reply = call(&cluster, isolated, query).await;
     let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message }) = &reply else {
         panic!("{reply:?}")
@@ -236,19 +251,20 @@ async fn invalid_proof_requests_are_refused_without_a_crash() {
     let max = u64::MAX;
     let account = || "a0".to_owned();
     let requests = [
-        NodeRequest::Inclusion { height: 0, size: 0 },
-        NodeRequest::Inclusion { height: max, size: max },
-        NodeRequest::Inclusion { height: 0, size: max },
-        NodeRequest::Consistency { old: 0, new: 1 },
-        NodeRequest::Consistency { old: 1, new: max },
-        NodeRequest::Consistency { old: max, new: max },
-        NodeRequest::BalanceAt { account: account(), height: Some(max) },
-        NodeRequest::BalanceAt { account: "No Name".to_owned(), height: None },
-        NodeRequest::BalanceAt { account: "x".repeat(10_000), height: Some(0) },
-        NodeRequest::Find { id: String::new() },
-        NodeRequest::Find { id: "x".repeat(100_000) },
-        NodeRequest::Checkpoint { size_min: max, timeout_ms: 0 },
-        NodeRequest::Checkpoint { size_min: max, timeout_ms: 50 },
+        NodeRequest::read(IndexQuery::Inclusion { height: 0, size: 0 }, Consistency::Local),
+        NodeRequest::read(IndexQuery::Inclusion { height: max, size: max }, Consistency::Local),
+        NodeRequest::read(IndexQuery::Inclusion { height: 0, size: max }, Consistency::Local),
+        NodeRequest::read(IndexQuery::Consistency { old: 0, new: 1 }, Consistency::Local),
+        NodeRequest::read(IndexQuery::Consistency { old: 1, new: max }, Consistency::Local),
+        NodeRequest::read(IndexQuery::Consistency { old: max, new: max }, Consistency::Local),
+        NodeRequest::read(IndexQuery::BalanceProof { account: account(), height: Some(max) }, Consistency::Local),
+        NodeRequest::read(IndexQuery::BalanceProof { account: "No Name".to_owned(), height: None }, Consistency::Local),
+        NodeRequest::read(
+            IndexQuery::BalanceProof { account: "x".repeat(10_000), height: Some(0) },
+            Consistency::Local,
+        ),
+        NodeRequest::from(NodeQuery::Checkpoint { size_min: max }),
+        NodeRequest::from(NodeQuery::Checkpoint { size_min: max }).within(50),
     ];
     for request in requests {
         let reply = call(&cluster, 0, request.clone()).await;
@@ -261,7 +277,8 @@ async fn invalid_proof_requests_are_refused_without_a_crash() {
         (max, head.root, false),
         (0, head.root, false),
     ] {
-        let last = stream(&cluster, 0, NodeRequest::Verify { against: Some((size, root.0)) }).await.pop();
+        let last =
+            stream(&cluster, 0, NodeRequest::from(DaemonRequest::Verify { against: Some((size, root.0)) })).await.pop();
         let Some(NodeReply::Verified(VerifiedReply { ok, problem, .. })) = last else { panic!("{last:?}") };
         assert_eq!((ok, problem.is_none()), (fits, fits), "{size}: {problem:?}");
     }

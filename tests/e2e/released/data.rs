@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
+use raftbank_api::{NodeReply, NodeRequest, RelayListRequest, RelayReply, RelayRequest};
 use raftbank_ledger::Hash;
 use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::ctl::Ctl;
@@ -148,7 +148,7 @@ fn a_relay_list_is_read() -> Result<()> {
         let recorded: Value = json.parse()?;
         let json = json.replace(text(&recorded["list"]["relays"][0]["address"])?, &cluster.start_relay()?.to_string());
         fs::write(cluster.file("n1.data/relays"), with_checksum(&json))?;
-        let reply = serde_json::to_value(start_and_ask(&mut cluster, &NodeRequest::Relays)?)?;
+        let reply = serde_json::to_value(start_and_ask(&mut cluster, &NodeRequest::from(RelayListRequest::Get))?)?;
         assert_eq!(reply["Relays"]["list"]["version"], recorded["list"]["version"], "{reply}");
         Ok(())
     })

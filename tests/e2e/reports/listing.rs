@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raftbank_api::{AccountQuery, Many, NodeRequest, When};
-use raftbank_client::ScanAt;
+use raftbank_api::{AccountQuery, Many, When};
 use raftbank_ledger::{Account, Amount, Asset, Metadata, Money, Operation, Request, RequestId, Step, Transaction};
 use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan};
@@ -32,10 +31,6 @@ async fn extended_a_follower_lists_more_accounts_than_fit_into_a_message() {
         node.write_many(many).await.unwrap();
     }
 
-    // What a 0.2.0 client sends.
-    let error = node.ask(NodeRequest::Accounts { local: false, timeout_ms: 0 }).await.unwrap_err();
-    assert_eq!(error.code, "reply_too_long", "{error}");
-
     let all = node.accounts(false).await.unwrap();
     assert_eq!(all.rows.len(), ACCOUNTS + 5);
     assert!(all.rows.is_sorted_by_key(|(name, _)| name.clone()));
@@ -46,8 +41,6 @@ async fn extended_a_follower_lists_more_accounts_than_fit_into_a_message() {
     assert_eq!(page.rows.iter().map(|(name, _)| name.to_string()).collect::<Vec<_>>(), [name(7), name(8)]);
     assert_eq!((page.more, page.sums[&Asset::NONE]), (ACCOUNTS as u64 - 9, 0));
 
-    let ahead = NodeRequest::AccountPage { query: AccountQuery::default(), height_min: all.height + 1_000 };
-    assert_eq!(node.ask(ahead).await.unwrap_err().code, "lagging");
     assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }
 
@@ -85,8 +78,7 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     let page = node.account_page(AccountQuery { patterns, limit: 9, ..AccountQuery::default() }).await.unwrap();
     assert_eq!(page.frozen, BTreeSet::from([1, 1_199].map(account)));
     let mut scanned = BTreeSet::new();
-    let scan =
-        node.scan_accounts(ScanAt::Latest, |_, _| {}, |row| scanned.extend(row.is_frozen.then_some(row.account)));
+    let scan = node.scan_accounts(None, |_, _| {}, |row| scanned.extend(row.is_frozen.then_some(row.account)));
     scan.await.unwrap();
     assert_eq!(scanned, frozen);
 
@@ -104,7 +96,7 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     node.check_annotation(&annotation("change", 0..2, "w")).await.unwrap();
     node.write(&annotation("remove", 0..3, "")).await.unwrap();
     node.check_annotation(&racing[0]).await.expect("a retry");
-    assert_eq!(node.account_metadata(&a0).await.unwrap().iter().count(), 21);
+    assert_eq!(node.account_details(&a0, false).await.unwrap().metadata.iter().count(), 21);
 
     // A single post does not say how much was still held.
     let stay = RequestId::parse("stay").unwrap();
@@ -119,8 +111,10 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     for request in [&request("stay", hold), &first, &last] {
         node.write(request).await.unwrap();
     }
-    let mut rows = node.hold_steps(&stay, None, 9).await.unwrap();
-    rows.push(node.resolved(&node.look_up(&last.id).await.unwrap()).await.unwrap());
+    let mut rows = Vec::new();
+    for id in [&first.id, &last.id] {
+        rows.push(node.resolved(&node.look_up(id).await.unwrap()).await.unwrap());
+    }
     assert_eq!(
         rows.iter().flat_map(|row| row.lines()).map(|line| line.amount).collect::<Vec<_>>(),
         [money(60), money(40)]

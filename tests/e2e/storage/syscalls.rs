@@ -10,8 +10,7 @@ use std::process::Command;
 
 use raftbank_consensus::Message;
 use raftbank_node::message::{Body, Envelope};
-use raftbank_tests::cluster::TIMEOUT;
-use raftbank_tests::cluster::{Cluster, Plan, name};
+use raftbank_tests::cluster::{Cluster, Plan, TIMEOUT, name};
 use raftbank_tests::load::{Fate, transfer, write};
 
 #[derive(Debug, Default)]
@@ -141,7 +140,7 @@ fn collect_sent(log: &str, logged: &mut MessagesByFrame) {
     let line = |line: &str| {
         let field = |name: &str| Some(hex(line.split(name).nth(1)?.split(' ').next()?));
         match Envelope::decode(&field(" content=")?).unwrap().body {
-            Body::Consensus(message) | Body::ConsensusAt { message, .. } => Some((field(" frame=")?, message)),
+            Body::Consensus { message, .. } => Some((field(" frame=")?, message)),
             _ => None,
         }
     };

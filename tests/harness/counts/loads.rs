@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use anyhow::{Result, ensure};
-use raftbank_api::{Many, NodeRequest};
+use raftbank_api::{Many, NodeRequest, Write};
 use raftbank_ledger::{
     Account, Amount, Asset, Engine, Genesis, GenesisAccount, LEVEL_MAX, Leg, Operation, Request, RequestId, Step,
     Transaction,
@@ -119,18 +119,14 @@ pub fn measure(load: Load, meter: Meter) -> Result<(Counts, f64)> {
 /// The messages that carry these requests: one batch, or one each.
 fn messages(requests: &[Request], together: bool) -> Result<Vec<NodeRequest>> {
     if !together {
-        let write = |request: &Request| NodeRequest::Write {
-            request: request.encode(),
-            by: String::new(),
-            timeout_ms: TIMEOUT_MS,
-        };
+        let write = |request: &Request| NodeRequest::from(Write::one(request.encode())).within(TIMEOUT_MS);
         return Ok(requests.iter().map(write).collect());
     }
     let mut many = Many::default();
     for request in requests {
         ensure!(many.push(&request.encode()), "{} requests do not fit into a batch", requests.len());
     }
-    Ok(vec![NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: TIMEOUT_MS }])
+    Ok(vec![NodeRequest::from(Write::many(many.into_bytes())).within(TIMEOUT_MS)])
 }
 
 fn genesis() -> Result<Genesis> {

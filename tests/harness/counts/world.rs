@@ -235,7 +235,7 @@ impl World {
 fn committed(reply: NodeReply) -> Result<usize> {
     let results = match reply {
         NodeReply::Written(written) => vec![Ok(written)],
-        NodeReply::WrittenMany { results } => results,
+        NodeReply::WrittenMany { results, .. } => results,
         other => bail!("unexpected response: {other:?}"),
     };
     let is_new =

@@ -5,13 +5,17 @@
 
 mod transactions;
 
+use raftbank_api::{AccountPageReply, AccountQuery, AccountsReply, Listing, Query};
+use raftbank_ledger::AccountState;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_api::{
+    AccountReply, ApiError, Consistency, FailKind, NodeReply, NodeRequest, StateQuery, Write, WriteOutcome, Written,
+};
 use raftbank_ledger::{Account, Amount, Leg, Money, Operation, Original, Request, RequestId};
 use raftbank_wire::client::NodeConnection;
 use rand::{RngExt, SeedableRng};
@@ -196,15 +200,23 @@ impl LoadClient {
         let sent = moment();
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         let local = self.rng.random_bool(0.3);
-        let message = if self.rng.random_bool(0.2) {
-            NodeRequest::Accounts { local, timeout_ms }
+        let consistency = if local { Consistency::Local } else { Consistency::Linearizable };
+        let query = if self.rng.random_bool(0.2) {
+            Query::from(Listing::Page(AccountQuery { limit: u32::MAX, ..AccountQuery::default() }))
         } else {
             let account = format!("a{}", self.rng.random_range(0..self.plan.accounts));
-            NodeRequest::Balance { account, local, timeout_ms }
+            StateQuery::Account { account, with_metadata: false }.into()
         };
+        let message = NodeRequest::read(query, consistency).within(timeout_ms);
         let (height, sight) = match client.call(&message, timeout + Duration::from_secs(1)).await {
-            Ok(NodeReply::Balance(reply)) => (reply.height, Sight::try_from(reply)),
-            Ok(NodeReply::Accounts(reply)) => (reply.height, Sight::try_from(reply)),
+            Ok(NodeReply::Account(AccountReply { balance: reply, .. })) => (reply.height, Sight::try_from(reply)),
+            Ok(NodeReply::AccountPage(AccountPageReply { height, mut accounts, more: 0, .. })) => {
+                // A page also lists a `world` that was never used, which has no balance.
+                accounts.retain(|(name, state)| {
+                    name != "world" || AccountState::decode(state).is_ok_and(|world| world.balance != 0)
+                });
+                (height, Sight::try_from(AccountsReply { height, accounts }))
+            }
             _ => {
                 self.fail_over();
                 return None;
@@ -341,7 +353,7 @@ pub fn transfer(id: &str, from: &str, to: &str, amount: u64) -> Result<Request> 
 /// Sends a request once, and classifies the response.
 pub async fn write(client: &NodeConnection, request: &Request, timeout: Duration) -> Fate {
     let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
-    let message = NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms };
+    let message = NodeRequest::from(Write::one(request.encode())).within(timeout_ms);
     // The node responds at its deadline, so allow time for that response to arrive.
     match client.call(&message, timeout + Duration::from_secs(1)).await {
         Ok(NodeReply::Written(Written { outcome, height, index, duplicate })) => {

@@ -55,7 +55,6 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::IdsLostAtRestart
         | Mutant::CopiesForgotten
         | Mutant::OwnCopyIsDuplicate
-        | Mutant::AccountsDropRow
         | Mutant::AnswerFromUncommitted
         | Mutant::AnswerWithoutEffects
         | Mutant::LaterTimeNotChecked
@@ -162,9 +161,6 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
         Mutant::StopWithoutProof => vec![Named("node", "removed_node_asks_to_be_stopped_only_on_proof")],
         Mutant::RetryForgetsLocalDate => vec![ClusterSim],
         Mutant::ConditionIgnored | Mutant::ConditionNotForwarded => vec![ClusterSim],
-        Mutant::ConditionForwardedBlindly => {
-            vec![Named("node", "follower_that_missed_the_upgrade_keeps_the_condition")]
-        }
         Mutant::ConditionCheckedEarly => {
             vec![Named("node", "new_leader_applies_a_setting_before_it_checks_a_condition")]
         }

@@ -7,8 +7,8 @@
 //! - A **read** shows a committed height.
 
 use raftbank_api::{
-    ALREADY_FINALIZED, AccountsReply, ApiError, BalanceReply, NodeReply, NodeRequest, ValueReply, WriteOutcome,
-    Written, unpack,
+    ALREADY_FINALIZED, AccountReply, AccountsReply, ApiError, BalanceReply, Command, LeaderRequest, NodeReply,
+    NodeRequest, Requests, ValueReply, Write, WriteOutcome, Written, unpack,
 };
 use raftbank_ledger::{Hash, LEVEL_MAX, Request, RequestId};
 
@@ -20,15 +20,10 @@ pub type Writes = Vec<(RequestId, Hash)>;
 
 /// Lists the writes of a request.
 pub fn writes(request: &NodeRequest) -> Writes {
-    let encoded = match request {
-        NodeRequest::Write { request, .. }
-        | NodeRequest::Execute { request, .. }
-        | NodeRequest::ExecuteUnless { request, .. }
-        | NodeRequest::ChangeMembers { request, .. } => vec![&request[..]],
-        NodeRequest::WriteMany { requests, .. } | NodeRequest::ExecuteManyUnless { requests, .. } => {
-            unpack(requests).unwrap_or_default()
-        }
-        NodeRequest::Finalize { id, level, .. } => {
+    let encoded = match &request.command {
+        Command::Write(Write { requests: Requests::One(request), .. }) => vec![&request[..]],
+        Command::Write(Write { requests: Requests::Many(requests), .. }) => unpack(requests).unwrap_or_default(),
+        Command::Leader(LeaderRequest::Finalize { id, level }) => {
             let request = RequestId::parse(id).map(|id| Request::raise_level(id, *level));
             return Vec::from_iter(request.map(|request| (request.id.clone(), request.digest())));
         }
@@ -43,7 +38,7 @@ fn results(reply: &NodeReply) -> Vec<Result<&Written, &ApiError>> {
     match reply {
         NodeReply::Written(written) => vec![Ok(written)],
         NodeReply::Failed(error) => vec![Err(error)],
-        NodeReply::WrittenMany { results } => results.iter().map(Result::as_ref).collect(),
+        NodeReply::WrittenMany { results, .. } => results.iter().map(Result::as_ref).collect(),
         _ => Vec::new(),
     }
 }
@@ -52,7 +47,7 @@ impl Blocks {
     /// Checks that the committed chain justifies the response to a request with these writes.
     pub fn check_answer(&self, writes: &Writes, reply: &NodeReply) -> Result<(), Violation> {
         let end = self.end();
-        if let NodeReply::Balance(BalanceReply { height, .. })
+        if let NodeReply::Account(AccountReply { balance: BalanceReply { height, .. }, .. })
         | NodeReply::Accounts(AccountsReply { height, .. })
         | NodeReply::Value(ValueReply { height, .. }) = reply
             && *height > end.height

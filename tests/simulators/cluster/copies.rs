@@ -71,7 +71,7 @@ impl World {
 
     /// A copy may only ask for pre-votes, which change nothing.
     pub(super) fn check_sent_by_copy(&self, node: NodeId, body: &Body) -> Result<(), Violation> {
-        let takes_part = matches!(body, Body::Consensus(_) | Body::ConsensusAt { .. } | Body::Forward { .. });
+        let takes_part = matches!(body, Body::Consensus { .. } | Body::Forward { .. });
         if self.machine(node).is_copy && takes_part && body.kind() != "pre-vote" {
             violated!("the old copy of {node:?} sends {}", body.kind());
         }

@@ -1,6 +1,6 @@
 //! Delivers each event to its actor or process.
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{Command, NodeQuery};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 use raftbank_node as node;
@@ -199,7 +199,7 @@ impl World {
                 let token = self.next_token;
                 self.next_token += 1;
                 process.queries.insert(token, (request.clone(), process.node.state().tip().height));
-                process.driver.push(node::Event::Request { token, request: request.into() });
+                process.driver.push(node::Event::Request { token, request });
             }
             Event::Mined { job, nonce, .. } => {
                 self.counts.mined += 1;
@@ -236,7 +236,7 @@ impl World {
                 let token = self.next_token;
                 self.next_token += 1;
                 let writes = answers::writes(&request);
-                if matches!(request, NodeRequest::Watch(_)) {
+                if matches!(request.command, Command::Node(NodeQuery::Watch(_))) {
                     process.watcher = Some(token);
                 } else {
                     process.tokens.insert(token, (client, writes.clone()));
@@ -244,7 +244,7 @@ impl World {
                         client.token = Some((copy, node, epoch, token));
                     }
                 }
-                process.driver.push(node::Event::Request { token, request: request.into() });
+                process.driver.push(node::Event::Request { token, request });
                 self.count_retries(node, &writes);
             }
             Event::ClientGone { token, .. } => process.driver.push(node::Event::ClientGone { token }),

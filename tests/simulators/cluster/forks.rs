@@ -4,7 +4,7 @@
 //! the quorum keeps committing, no committed block is replaced, no genuine member is fenced, and both sides name the
 //! last common block unless the stray node can be told from its member.
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{NodeRequest, Write};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Hash, LEVEL_MAX, Operation, Request, RequestId};
 use raftbank_node::{Event, Node};
@@ -162,7 +162,7 @@ impl World {
             let id = RequestId::parse(&format!("fork-{token}")).expect("a valid id");
             let put = Operation::Put { key: b"fork".to_vec(), value: token.to_string().into_bytes() };
             let request = Request::new(id, put).expect("a valid request").encode();
-            let request = NodeRequest::Write { request, by: String::new(), timeout_ms: 20_000 }.into();
+            let request = NodeRequest::from(Write::one(request)).within(20_000).into();
             if let Some(process) = &mut self.machine_mut(nodes[0]).process {
                 process.driver.push(Event::Request { token, request });
             }

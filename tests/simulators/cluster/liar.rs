@@ -9,9 +9,10 @@
 //!   bounded, every chain executes, and no client's request was altered. Liveness is not required, because members may
 //!   have committed different records.
 
+use raftbank_api::{Command, LeaderRequest, Requests, Write};
+use raftbank_ledger::Verb;
 use std::rc::Rc;
 
-use raftbank_api::NodeRequest;
 use raftbank_consensus::{Entry, Message, NodeId, Role, Term};
 use raftbank_ledger::Block;
 use raftbank_node::fuzzing::{Victim, lie};
@@ -129,9 +130,12 @@ impl World {
 /// Whether a forged message breaks no promise.
 fn is_harmless(body: &Body, liar: &Machine, victim: &Victim<'_>) -> bool {
     match body {
-        Body::Consensus(message) | Body::ConsensusAt { message, .. } => is_harmless_in_raft(message, liar, victim),
+        Body::Consensus { message, .. } => is_harmless_in_raft(message, liar, victim),
         // A member may legitimately request these, and would control the cluster with them.
-        Body::Forward { request: NodeRequest::ChangeMembers { .. } | NodeRequest::Finalize { .. }, .. } => false,
+        Body::Forward { request, .. } => match &request.command {
+            Command::Write(Write { requests: Requests::One(request), .. }) => Verb::of(request) != Some(Verb::Member),
+            command => !matches!(command, Command::Leader(LeaderRequest::Finalize { .. })),
+        },
         Body::Answer { .. } | Body::Proposed { .. } | Body::HeadSigned { .. } | Body::Surveyed { .. } => false,
         // It would overstate its own promise, or accuse the victim of being an old copy or of having another chain.
         Body::Promises { .. } | Body::Chain(_) => false,

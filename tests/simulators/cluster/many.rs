@@ -1,7 +1,7 @@
 //! Writes sent as batches: a client's request, a second copy of it, and sometimes an old request of the same client.
 //! The first counts as if it had been sent alone; the others must be reported as duplicates.
 
-use raftbank_api::{Many, NodeReply, NodeRequest, WriteResult, Written};
+use raftbank_api::{Many, NodeReply, NodeRequest, Write, WriteResult, Written};
 use raftbank_ledger::{Privilege, Request};
 
 use crate::rules::{Violation, violated};
@@ -12,7 +12,7 @@ pub(super) fn pack(request: &Request, old: Option<&Request>, timeout_ms: u32) ->
     for request in [Some(request), Some(request), old].into_iter().flatten() {
         assert!(many.push(&request.encode()), "far below the bounds");
     }
-    NodeRequest::WriteMany { requests: many.into_bytes(), by: by(request), timeout_ms }
+    NodeRequest::from(Write { by: by(request), ..Write::many(many.into_bytes()) }).within(timeout_ms)
 }
 
 /// Transactions, attestations and privileged requests are sent one by one.
@@ -27,7 +27,7 @@ pub(super) fn by(request: &Request) -> String {
 
 /// Returns the result of a batch's first request, and checks that the others are duplicates.
 pub(super) fn first(reply: NodeReply) -> Result<NodeReply, Violation> {
-    let NodeReply::WrittenMany { results } = reply else { return Ok(reply) };
+    let NodeReply::WrittenMany { results, .. } = reply else { return Ok(reply) };
     let [first, second, rest @ ..] = &results[..] else {
         violated!("a batch of at least two is answered by {results:?}");
     };

@@ -148,7 +148,7 @@ impl Observer {
     /// Checks a message that a node sends.
     pub fn check_sent(&mut self, machine: &Machine, to: NodeId, body: Body) -> Result<(), Violation> {
         let message = match body {
-            Body::Consensus(message) | Body::ConsensusAt { message, .. } => message,
+            Body::Consensus { message, .. } => message,
             Body::HeadSigned { size, key, signature } => {
                 return self.checkpoints.check_sent(machine, size, key, &signature);
             }

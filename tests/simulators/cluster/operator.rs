@@ -1,7 +1,7 @@
 //! The simulated operator. It replaces lost machines, and in some runs adds, promotes and removes members and rotates
 //! their keys. Like `bankctl`, it retries a change until its outcome is known.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_api::{ApiError, FailKind, LeaderRequest, NodeReply, NodeRequest, Write, WriteOutcome, Written};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{MemberChange, MemberRole, Members, NodeName, Operation, Request, RequestId};
 
@@ -82,7 +82,7 @@ impl World {
         task.unknown_attempts += 1;
         let request = task.request.encode();
         let by = String::new();
-        let request = NodeRequest::ChangeMembers { request, by, force: false, timeout_ms: 1_000 };
+        let request = NodeRequest::from(Write { by, ..Write::one(request) }).within(1_000);
         let client = OPERATOR + self.operator.next_id as usize;
         let epoch = self.machine(node).epoch;
         self.later(20, Event::Request { node, epoch, client, copy: 0, request });
@@ -90,7 +90,7 @@ impl World {
 
     /// Asks a node to make a member the leader. The transfer may fail, but requests must be unaffected.
     pub(super) fn transfer_leadership(&mut self, node: NodeId, target: NodeId) {
-        let request = NodeRequest::Lead { node: self.machine(target).name.to_string(), timeout_ms: 1_000 };
+        let request = NodeRequest::from(LeaderRequest::Lead(self.machine(target).name.to_string())).within(1_000);
         let epoch = self.machine(node).epoch;
         // Tasks count from 1, so the reply is ignored.
         self.later(20, Event::Request { node, epoch, client: OPERATOR, copy: 0, request });

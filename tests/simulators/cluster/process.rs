@@ -1,6 +1,6 @@
 //! Starting and ending simulated processes, and their disk writes.
 
-use raftbank_api::{Interest, NodeRequest};
+use raftbank_api::{Interest, NodeQuery, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_store::{Store, StoreError};
 
@@ -148,7 +148,7 @@ impl World {
                     epoch,
                     client: usize::MAX,
                     copy: 0,
-                    request: NodeRequest::Watch(Interest::Balances),
+                    request: NodeRequest::from(NodeQuery::Watch(Interest::Balances)),
                 },
             );
         }

@@ -1,9 +1,10 @@
 //! Reads by id: of a request's position, of holds and of refunds. At the end each reply is compared with a replay of
 //! the chain that evicts nothing.
 
+use raftbank_api::{AccountsReply, STOPPING};
 use std::ops::RangeInclusive;
 
-use raftbank_api::{ApiError, FailKind, HeldRow, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, Command, Consistency, FailKind, IdRow, NodeReply, NodeRequest, Query, StateQuery};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, Replay, RequestId, State};
 
@@ -23,17 +24,23 @@ pub struct Answered {
 }
 
 impl World {
+    /// Lists all accounts, as the daemon does once its node has caught up for that read.
+    pub(super) fn list_accounts(&self, node: NodeId) -> NodeReply {
+        let Some(process) = &self.machine(node).process else {
+            return ApiError::new(FailKind::NotExecuted, STOPPING, "the node has stopped").into();
+        };
+        let state = process.node.state();
+        let accounts = state.accounts().map(|(account, state)| (account.to_string(), state.encode())).collect();
+        NodeReply::Accounts(AccountsReply { height: state.tip().height, accounts })
+    }
+
     /// Sends a read of some of the `used` ids of a client, beside its commands.
     pub(super) fn query(&mut self, client: usize, node: NodeId, used: u64) {
         let rng = &mut self.kernel.rng;
         let first = rng.below(used + 1);
         let id = |number| format!("c{client}-{number}");
         let ids = (first..first + 8).map(id).collect();
-        let request = match rng.below(3) {
-            0 => NodeRequest::Find { id: id(first) },
-            1 => NodeRequest::HeldById { ids },
-            _ => NodeRequest::Returned { ids },
-        };
+        let request = NodeRequest::read(StateQuery::Ids(ids), Consistency::Local);
         let epoch = self.machine(node).epoch;
         self.later(20, Event::Query { node, epoch, request });
     }
@@ -68,23 +75,14 @@ impl World {
 
 fn is_right(Answered { request, reply, .. }: &Answered, state: &State) -> bool {
     let parse = |id: &String| RequestId::parse(id).expect("a valid id");
-    match (request, reply) {
-        (NodeRequest::Find { id }, NodeReply::Found { height, index }) => {
-            state.request(&parse(id)).is_some_and(|record| (record.height, record.index) == (*height, *index))
-        }
-        (NodeRequest::Find { id }, NodeReply::Failed(error)) => {
-            error.code == "unknown_request" && state.request(&parse(id)).is_none()
-        }
-        (NodeRequest::HeldById { ids }, NodeReply::Held(held)) => {
-            let row =
-                |id: &String| Some(HeldRow { id: id.clone(), pending: state.pendings().get(&parse(id))?.encode() });
-            held.height == state.tip().height && held.rows == ids.iter().filter_map(row).collect::<Vec<_>>()
-        }
-        (NodeRequest::Returned { ids }, NodeReply::Returned { rows }) => {
-            let total = |id| state.returned(&parse(id)).filter(|total| total.is_refunded());
-            let row = |id| total(id).map(|refund| (refund.amount, refund.by.to_string()));
-            *rows == ids.iter().map(row).collect::<Vec<_>>()
-        }
-        _ => false,
-    }
+    let (Command::Read(Query::State(StateQuery::Ids(ids)), _), NodeReply::Ids(reply)) = (&request.command, reply)
+    else {
+        return false;
+    };
+    let row = |id: RequestId| IdRow {
+        position: state.request(&id).map(|record| (record.height, record.index)),
+        hold: state.pendings().get(&id).map(|hold| hold.encode()),
+        refunded: state.returned(&id).map(|total| total.encode()),
+    };
+    reply.height == state.tip().height && reply.rows == ids.iter().map(parse).map(row).collect::<Vec<_>>()
 }

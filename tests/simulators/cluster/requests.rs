@@ -1,6 +1,6 @@
 //! The requests of simulated clients: every verb, on few names, so that refusals and conflicts are common.
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{Consistency, NodeRequest, StateQuery};
 use raftbank_ledger::{
     Account, Amount, Asset, Author, Day, Engine, Genesis, GenesisAccount, Leg, Money, Number, OVERDRAFT_UNLIMITED,
     Operation, Original, Request, RequestId,
@@ -212,9 +212,11 @@ pub(super) fn id(prefix: &str, number: u64) -> RequestId {
 
 /// A read.
 pub fn read(rng: &mut Rng, local: bool, timeout_ms: u32) -> NodeRequest {
-    match rng.below(10) {
-        0..2 => NodeRequest::Accounts { local, timeout_ms },
-        2..4 => NodeRequest::Get { key: format!("k{}", rng.below(KEYS)).into_bytes(), local, timeout_ms },
-        _ => NodeRequest::Balance { account: any_account(rng).as_str().to_owned(), local, timeout_ms },
-    }
+    let query = match rng.below(10) {
+        // Stands for a listing of all accounts, which the daemon serves once the node has answered this.
+        0..2 => StateQuery::Height,
+        2..4 => StateQuery::Get(format!("k{}", rng.below(KEYS)).into_bytes()),
+        _ => StateQuery::Account { account: any_account(rng).as_str().to_owned(), with_metadata: false },
+    };
+    NodeRequest::read(query, if local { Consistency::Local } else { Consistency::Linearizable }).within(timeout_ms)
 }

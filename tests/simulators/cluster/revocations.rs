@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::settings::{REVOKED_PREFIX, SETTING_EXISTS};
-use raftbank_api::{Many, NodeReply, NodeRequest, Question, WriteOutcome, Written};
-use raftbank_ledger::{LEVEL_MAX, Operation, Outcome, Request, RequestId};
+use raftbank_api::{Many, NodeReply, NodeRequest, Question, Write, WriteOutcome, Written};
+use raftbank_ledger::{Operation, Outcome, Request, RequestId};
 
 use super::answers::Writes;
 use super::event::Event;
@@ -60,7 +60,7 @@ impl World {
         let by = "root".to_owned();
         let request = if rng.chance(200) {
             revocations.attempts.insert(id.clone(), revocations.newest);
-            NodeRequest::Write { request: put(&id, key(revocations.newest)), by, timeout_ms: TIMEOUT_MS }
+            NodeRequest::from(Write { by, ..Write::one(put(&id, key(revocations.newest))) }).within(TIMEOUT_MS)
         } else {
             let secret = revocations.newest.saturating_sub(rng.below(2));
             revocations.writes.insert(id.clone(), (secret, secret < revocations.newest));
@@ -68,11 +68,11 @@ impl World {
             let write = if rng.chance(300) {
                 let mut many = Many::default();
                 many.push(&request);
-                NodeRequest::ExecuteMany { requests: many.into_bytes(), by, timeout_ms: TIMEOUT_MS }
+                Write::many(many.into_bytes())
             } else {
-                NodeRequest::Execute { request, by, timeout_ms: TIMEOUT_MS, is_remainder: false }
+                Write::one(request)
             };
-            write.unless(&key(secret), LEVEL_MAX)
+            NodeRequest::from(Write { by, with_details: true, unless: Some(key(secret)), ..write }).within(TIMEOUT_MS)
         };
         let pause_us = rng.range(10_000, 150_000);
         let epoch = self.machine(node).epoch;

@@ -1,6 +1,6 @@
 //! Scripted runs for situations that few seeds reach. `tests/simulators/tests/cluster_sim.rs` runs each with both engines.
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{NodeRequest, Write};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Amount, Engine, LEVEL_MAX, Money, Operation, Request};
 
@@ -37,7 +37,7 @@ fn credit(world: &mut World, node: NodeId, number: u64) -> Result<(), Violation>
     let amount = Money { amount: Amount::new(1).expect("above zero"), asset: asset_of(number) };
     let operation = Operation::Credit { account: account(number), amount, memo: String::new() };
     let request = Request::new(id("scene-", number), operation).expect("within the bounds").encode();
-    let request = NodeRequest::Write { request, by: String::new(), timeout_ms: 3_000 };
+    let request = NodeRequest::from(Write::one(request)).within(3_000);
     let epoch = world.machine(node).epoch;
     world.later(0, Event::Request { node, epoch, client: CONTESTANT, copy: 0, request });
     world.run_for(20_000)

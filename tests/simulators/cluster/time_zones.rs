@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{NodeRequest, Write};
 use raftbank_ledger::{Block, Day, Entry, Header, Operation, Outcome, Request, RequestId, TIME_ZONE_KEY};
 use raftbank_node::FAR_AHEAD_MS;
 use raftbank_node::testing::offset_in_name;
@@ -116,7 +116,7 @@ impl World {
         let id = RequestId::parse(&format!("zone-{}", zones.changes)).expect("an id");
         let put = Operation::Put { key: TIME_ZONE_KEY.to_vec(), value: format!("Fixed/{offset_s}").into_bytes() };
         let request = Request::new(id, put).expect("it is short").encode();
-        let request = NodeRequest::Write { request, by: "root".to_owned(), timeout_ms: 2_000 };
+        let request = NodeRequest::from(Write { by: "root".to_owned(), ..Write::one(request) }).within(2_000);
         let node = rng.pick(&nodes);
         let pause_us = rng.range(200_000, 3_000_000);
         let epoch = self.machine(node).epoch;

@@ -1,5 +1,6 @@
 //! A process's turn: it handles its queued input, and its effects are checked and scheduled.
 
+use raftbank_api::NodeReply;
 use raftbank_consensus::{NodeId, Write};
 use raftbank_node::Notice;
 use raftbank_node::message::{Body, Envelope};
@@ -80,6 +81,7 @@ impl World {
                 }
                 Effect::Lookup(lookup) => self.look_up(node, lookup)?,
                 Effect::Reply { token, reply, last, writes } => {
+                    let reply = if let NodeReply::Height(_) = reply { self.list_accounts(node) } else { reply };
                     let replied = self.replied(node, token, reply, last, writes);
                     self.unless_byzantine(replied)?;
                 }

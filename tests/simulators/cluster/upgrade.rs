@@ -5,7 +5,7 @@
 //!   voter whose signature is outstanding.
 //! - **An old binary is sent nothing that it would misread**: no level record reaches its log.
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{LeaderRequest, NodeRequest};
 use raftbank_consensus::{NodeId, Write};
 use raftbank_ledger::{LEVEL_MAX, LEVEL_MIN, level_raised_by};
 
@@ -62,7 +62,7 @@ impl World {
     pub(super) fn finalize(&mut self, node: NodeId) {
         self.upgrade.attempts += 1;
         let id = format!("finalize-{}", self.upgrade.attempts);
-        let request = NodeRequest::Finalize { id, level: LEVEL_MAX, force: false, timeout_ms: 2_000 };
+        let request = NodeRequest::from(LeaderRequest::Finalize { id, level: LEVEL_MAX }).within(2_000);
         let epoch = self.machine(node).epoch;
         self.later(20, Event::Request { node, epoch, client: OPERATOR, copy: 0, request });
     }

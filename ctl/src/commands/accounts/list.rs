@@ -7,18 +7,17 @@ use clap::Args;
 use raftbank_client::bodies::{AccountBody, AccountsBody};
 use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
-use raftbank_client::{ScanAt, ScannedAccount, TrialBalance, prefix};
+use raftbank_client::{ScannedAccount, TrialBalance, prefix};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 use tempfile::SpooledTempFile;
 
 use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
 use crate::moment::{LocalArg, Moment};
-use crate::output::csv;
 use crate::output::describe::terms;
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
-use crate::output::{Format, progress, to_object};
+use crate::output::{Format, csv, progress, to_object};
 
 /// The last is present only if a listed account is frozen, so that other importers see no change.
 const COLUMNS: [&str; 6] = ["account", "balance", "asset", "overdraft", "closed", "frozen"];
@@ -69,10 +68,9 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
         }
     };
     let (height, sums) = match at {
-        Some(at) => context.node.scan_accounts(ScanAt::Past(at), progress("accounts"), visit).await?,
+        Some(at) => context.node.scan_accounts(Some(at), progress("accounts"), visit).await?,
         None => {
-            let at = if local { ScanAt::Local } else { ScanAt::Latest };
-            context.with_spinner(context.node.scan_accounts(at, |_, _| {}, visit)).await.map_err(suggest_local)?
+            context.with_spinner(context.node.scan_accounts(None, |_, _| {}, visit)).await.map_err(suggest_local)?
         }
     };
     for account in implicit {

@@ -32,10 +32,9 @@ pub struct TimeZoneArgs {
 }
 
 pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: TimeZoneArgs) -> Result<(), Failure> {
-    context.with_spinner(context.node.catch_up()).await?;
     let Some(zone) = zone else { return show(context).await };
     // The ledger would record a refusal that speaks of a reserved key.
-    let level = context.node.settings_version().await?.level;
+    let level = context.with_spinner(context.node.settings_version()).await?.level;
     if level < LEVEL_SETTINGS {
         let message = format!("a time zone needs feature level {LEVEL_SETTINGS}, and the cluster is at level {level}");
         return Err(Failure::new(FailKind::Refused, UPGRADE_REQUIRED, message)
@@ -48,7 +47,7 @@ pub async fn run(context: &mut Context, TimeZoneArgs { zone, id, dry_run }: Time
 }
 
 async fn show(context: &Context) -> Result<(), Failure> {
-    let calendar = context.node.calendar().await?;
+    let calendar = context.with_spinner(context.node.calendar()).await?;
     if let Some(zone) = calendar.time_zone() {
         caveats::warn_about_zone(zone);
     }

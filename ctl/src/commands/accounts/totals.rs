@@ -38,7 +38,7 @@ pub async fn totals(context: &mut Context, args: TotalsArgs) -> Result<(), Failu
     let prefix = prefix(&args.prefix)?;
     let (context, at) = context.for_balances(args.at.as_ref(), args.local).await?;
     let read = if at.is_some() || args.local.local {
-        context.node.local_totals(&prefix, at, 0, progress("accounts")).await?
+        context.node.totals(&prefix, at, progress("accounts")).await?
     } else {
         context.with_spinner(context.node.totals(&prefix, None, |_, _| {})).await.map_err(suggest_local)?
     };

@@ -1,6 +1,6 @@
 //! `queue`: lists a node's queued and in-flight requests.
 
-use raftbank_api::{NodeRequest, QueuePlace, QueueReply, QueueRow};
+use raftbank_api::{QueuePlace, QueueReply, QueueRow, QueuedRequest, StateQuery};
 use raftbank_ledger::Request;
 use raftbank_proofs::request_json;
 use serde_json::{Value, json};
@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 use crate::commands::accounts::get;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::describe;
-use crate::output::{Format, json_line, note, table};
+use crate::output::{Format, describe, json_line, note, table};
 
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let QueueReply { node, leader, total, rows } = context.node.queue().await?;
@@ -37,13 +36,8 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
 }
 
 /// Decodes the request if it is a well-formed write.
-fn decode_write(request: &NodeRequest) -> Option<Request> {
-    match request {
-        NodeRequest::Write { request, .. } | NodeRequest::ChangeMembers { request, .. } => {
-            Request::decode(request).ok()
-        }
-        _ => None,
-    }
+fn decode_write(request: &QueuedRequest) -> Option<Request> {
+    if let QueuedRequest::Write(request) = request { Request::decode(request).ok() } else { None }
 }
 
 fn row_json(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Value {
@@ -95,14 +89,14 @@ fn cells(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Vec<[St
 }
 
 /// Returns a read's verb, and the name and value of its subject.
-fn describe_read(request: &NodeRequest) -> (&'static str, Option<(&'static str, String)>) {
+fn describe_read(request: &QueuedRequest) -> (&'static str, Option<(&'static str, String)>) {
     match request {
-        NodeRequest::Balance { account, .. } => ("balance", Some(("account", account.clone()))),
-        NodeRequest::Accounts { .. } => ("accounts", None),
-        NodeRequest::Get { key, .. } => ("get", Some(("key", get::shown(key)))),
-        NodeRequest::Keys { prefix, .. } => ("get --list", Some(("prefix", get::shown(prefix)))),
-        NodeRequest::Status => ("status", None),
-        NodeRequest::Lead { node, .. } => ("lead", Some(("node", node.clone()))),
-        _ => ("?", None),
+        QueuedRequest::Read(StateQuery::Account { account, .. }) => ("balance", Some(("account", account.clone()))),
+        QueuedRequest::Read(StateQuery::Get(key)) => ("get", Some(("key", get::shown(key)))),
+        QueuedRequest::Read(StateQuery::Keys { prefix, .. }) => ("get --list", Some(("prefix", get::shown(prefix)))),
+        QueuedRequest::Read(_) => ("read", None),
+        QueuedRequest::Status => ("status", None),
+        QueuedRequest::Lead(node) => ("lead", Some(("node", node.clone()))),
+        QueuedRequest::Write(_) => ("?", None),
     }
 }

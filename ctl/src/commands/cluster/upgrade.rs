@@ -33,8 +33,7 @@ enum Action {
     /// Succeeds only if every member, including learners, is reachable and supports the new level, and the last
     /// change of the voters is signed. Run it as root or as the node's user. It is safe to run again.
     Finalize {
-        /// Finalize even if old gateways or clients are connected. Programs of version 0.4.0 keep working, but cannot
-        /// take backups or handle movement receipts. Older ones fail on new blocks.
+        /// Has no effect, because programs of another release cannot be connected
         #[arg(long)]
         force: bool,
     },
@@ -43,12 +42,13 @@ enum Action {
 pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure> {
     match args.action {
         None => show(context).await,
-        Some(Action::Finalize { force }) => finalize(context, force).await,
+        Some(Action::Finalize { .. }) => finalize(context).await,
     }
 }
 
 async fn show(context: &Context) -> Result<(), Failure> {
-    let (context, status) = context.look_up(context.node.upgrade()).await?;
+    let context = context.caught_up_if_possible().await?;
+    let status = context.node.upgrade().await?;
     let mut object = status_json(&status);
     let mut text = status_text(&status);
     if status.level >= LEVEL_BLINDED
@@ -61,13 +61,13 @@ async fn show(context: &Context) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn finalize(context: &Context, force: bool) -> Result<(), Failure> {
+async fn finalize(context: &Context) -> Result<(), Failure> {
     let mut status = context.node.upgrade().await?;
     let target = newest(&status);
     let height = if target > status.level {
-        // The leader waits only briefly, and up to 0.5.0 not at all.
+        // The leader waits only briefly.
         require_signed(&context.node).await?;
-        context.node.finalize(&random_id(), target, force).await?
+        context.node.finalize(&random_id(), target).await?
     } else {
         None
     };
@@ -95,15 +95,11 @@ fn role(member: &MemberVersion) -> &'static str {
     }
 }
 
-fn old_clients(member: &MemberVersion) -> Vec<&str> {
-    member.old_clients.iter().map(|client| client.name.as_str()).collect()
-}
-
 fn status_json(status: &UpgradeReply) -> Value {
     let member = |member: &MemberVersion| {
         json!({
             "id": member.id, "role": role(member), "reachable": member.reachable, "software": member.software,
-            "supported": member.supported, "old_clients": old_clients(member),
+            "supported": member.supported,
         })
     };
     let relay = |relay: &RelayVersion| {
@@ -130,12 +126,8 @@ fn status_text(status: &UpgradeReply) -> String {
     };
     let members = table(["MEMBER", "ROLE", "VERSION", "SUPPORTS", "REACHABLE"], status.members.iter().map(row));
     let mut lines = vec![format!("feature level {}", status.level), members.trim_end().to_owned()];
-    for RelayVersion { address, connected, software } in &status.relays {
-        let unknown = if *connected { "raftbank-relayd/0.2.0" } else { "not connected" };
-        lines.push(format!("relay {address}: {}", software.as_deref().unwrap_or(unknown)));
-    }
-    for member in &status.members {
-        lines.extend(old_clients(member).iter().map(|name| format!("old client at {}: {name}", member.id)));
+    for RelayVersion { address, software, .. } in &status.relays {
+        lines.push(format!("relay {address}: {}", software.as_deref().unwrap_or("not connected")));
     }
     lines.push(next_step(status));
     lines.join("\n")
@@ -154,8 +146,6 @@ fn next_step(status: &UpgradeReply) -> String {
         "nothing to finalize".to_owned()
     } else if !unreachable.is_empty() {
         format!("next: start or remove {unreachable}; every member must be reachable to finalize level {target}")
-    } else if status.members.iter().any(|member| !member.old_clients.is_empty()) {
-        "next: upgrade the old clients, then: bankctl upgrade finalize".to_owned()
     } else {
         format!("next: bankctl upgrade finalize (raises the level to {target}; no rollback after that)")
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, RelayReply, RelayRequest, RelayStatusReply, codes};
+use raftbank_api::{ApiError, DaemonRequest, FailKind, NodeReply, RelayReply, RelayRequest, RelayStatusReply, codes};
 use raftbank_frontend::words::counted;
 
 use super::QUERY_TIMEOUT;
@@ -79,7 +79,7 @@ impl Via {
     async fn ask(self, context: &Context, request: RelayRequest, limit: Duration) -> Result<RelayReply, ApiError> {
         match self {
             Self::Socket => context.relay.within(limit).ask(request).await,
-            Self::Node => match context.node.within(limit).ask(NodeRequest::ToRelay(request)).await? {
+            Self::Node => match context.node.within(limit).ask(DaemonRequest::ToRelay(request)).await? {
                 NodeReply::FromRelay(reply) => Ok(*reply),
                 _ => Err(unexpected()),
             },

@@ -15,9 +15,8 @@ use crate::args::{height, number};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::moment::{LocalArg, SpanArg};
-use crate::output::describe;
 use crate::output::fit::{self, Window};
-use crate::output::{Format, export_line, line, reader_has_gone, shown, table};
+use crate::output::{Format, describe, export_line, line, reader_has_gone, shown, table};
 
 /// The maximum number of requests per block that `blocks` shows.
 const REQUESTS_SHOWN: usize = 5;
@@ -66,7 +65,7 @@ pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure
     let node = &context.node;
     let (context, block) = match args.height {
         Choice::Height(height) => {
-            let block = context.with_spinner(node.current(|| node.block(height))).await?;
+            let block = context.with_spinner(node.block(height)).await?;
             let context = if node.check_serving().await.is_ok() { context.clone() } else { context.stale().await? };
             (context, block)
         }

@@ -39,14 +39,12 @@ pub struct KeysArgs {
 
 pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     let trusted = args.since.as_deref().map(|path| trusted_keys(path, args.out.as_deref())).transpose()?;
-    let read = async {
-        match trusted {
-            None if args.history => Ok(context.node.key_history(progress("blocks")).await?),
-            None => Ok(keys_of(&context.node.status().await?)?),
-            Some(trusted) => follow(&context.node, trusted).await,
-        }
+    let context = context.caught_up_if_possible().await?;
+    let keys = match trusted {
+        None if args.history => context.node.key_history(progress("blocks")).await?,
+        None => keys_of(&context.node.status().await?)?,
+        Some(trusted) => follow(&context.node, trusted).await?,
     };
-    let (context, keys) = context.look_up(read).await?;
     let body = KeysBody::from(&keys);
     if body.keys.len() > KEYS_BYTES_MAX {
         let message = format!("with its membership changes, the keys file would exceed {KEYS_BYTES_MAX} bytes");

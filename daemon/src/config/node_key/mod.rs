@@ -93,8 +93,8 @@ pub fn rotate(config: &Config) -> Result<SignerKey, Failure> {
 fn status(socket: &Path) -> Option<StatusReply> {
     let limit = Duration::from_secs(5);
     tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?.block_on(async {
-        match NodeConnection::connect(socket, limit).await.ok()?.call(&NodeRequest::Status, limit).await.ok()? {
-            NodeReply::Status(status) => Some(status),
+        match NodeConnection::connect(socket, limit).await.ok()?.call(&NodeRequest::STATUS, limit).await.ok()? {
+            NodeReply::Status(status) => Some(*status),
             _ => None,
         }
     })

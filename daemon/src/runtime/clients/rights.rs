@@ -4,9 +4,12 @@
 //! root may inject faults. A gateway acts for its token holders, so it may name the author, and send the verbs and
 //! steps that its roles guard.
 
-use raftbank_api::route::Access;
-use raftbank_api::{NodeRequest, RelayRequest};
+use raftbank_api::{
+    Command, DaemonRequest, LeaderRequest, NodeRequest, Question, RelayListRequest, RelayRequest, Requests, Write,
+};
 use raftbank_ledger::{Author, Privilege, Request, Verb};
+
+const CHANGE_MEMBERS: &str = "change the membership";
 
 /// The permissions of this machine's users.
 pub struct Rights {
@@ -35,7 +38,7 @@ impl Rights {
             Some((_, what)) => return Err(format!("only root or the user this node runs as may {what}")),
             None => {}
         }
-        let Some(by) = request.author_mut() else { return Ok(()) };
+        let Some(Write { by, .. }) = request.as_write() else { return Ok(()) };
         let name = user.unwrap_or("unknown");
         // Only a level record has no author, which is how the ledger tells it from a user's `put`.
         if by.is_empty() {
@@ -55,30 +58,52 @@ impl Rights {
 /// # Errors
 /// The reason for the denial.
 pub fn check_relay(request: &NodeRequest, by_root: bool) -> Result<(), String> {
-    let what = match request {
-        NodeRequest::ToRelay(RelayRequest::Diagnose) => "diagnose a relay",
-        NodeRequest::ToRelay(request) if request.changes_faults() => "set or end faults",
+    let what = match &request.command {
+        Command::Daemon(DaemonRequest::ToRelay(RelayRequest::Diagnose)) => "diagnose a relay",
+        Command::Daemon(DaemonRequest::ToRelay(request)) if request.changes_faults() => "set or end faults",
         _ => return Ok(()),
     };
     if by_root { Ok(()) } else { Err(format!("only root may {what} through a node; use sudo")) }
 }
 
-/// The privilege that a request needs, with a description of the action.
+/// The privilege that a request needs, with a description of the action. The match is exhaustive, so that a new
+/// request is not open to everyone by oversight.
 fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
-    match request.access() {
-        Access::User => None,
-        Access::Admin(what) => Some((Privilege::Admin, what.to_owned())),
-        // The node refuses a request that it cannot decode.
-        Access::OfVerb(request) => {
-            let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
-            let what = match Verb::of(request)? {
-                Verb::Transaction => "force a transfer or refund".to_owned(),
-                Verb::Put => "change the cluster's settings, such as its tokens or time zone".to_owned(),
-                verb => format!("send `{}` requests", verb.name()),
-            };
-            Some((privilege, what))
+    let what = match &request.command {
+        Command::Write(Write { requests: Requests::One(request), .. }) => return privilege_of_verb(request),
+        // The node refuses a batch with a privileged verb or a transaction, whoever sends it.
+        Command::Write(Write { requests: Requests::Many(_), .. }) | Command::Read(..) | Command::Node(_) => {
+            return None;
         }
-    }
+        Command::Leader(request) => match request {
+            LeaderRequest::ReadIndex { .. } | LeaderRequest::Status { probes_disks: false } => return None,
+            LeaderRequest::Status { probes_disks: true } => CHANGE_MEMBERS,
+            LeaderRequest::Lead(_) => "transfer leadership",
+            LeaderRequest::Finalize { .. } => "finalize an upgrade",
+        },
+        Command::Daemon(request) => match request {
+            DaemonRequest::Invite(_) => CHANGE_MEMBERS,
+            DaemonRequest::RelayList(RelayListRequest::Set { .. } | RelayListRequest::Probe(_)) => "change the relays",
+            DaemonRequest::RelayList(RelayListRequest::Get)
+            | DaemonRequest::Verify { .. }
+            | DaemonRequest::Storage
+            | DaemonRequest::RecordBackup(_)
+            | DaemonRequest::ToRelay(_) => return None,
+        },
+    };
+    Some((Privilege::Admin, what.to_owned()))
+}
+
+/// Returns `None` also for a request that cannot be decoded, which the node refuses.
+fn privilege_of_verb(request: &[u8]) -> Option<(Privilege, String)> {
+    let privilege = Request::privilege_of(request).filter(|privilege| *privilege != Privilege::User)?;
+    let what = match Verb::of(request)? {
+        Verb::Transaction => "force a transfer or refund".to_owned(),
+        Verb::Put => "change the cluster's settings, such as its tokens or time zone".to_owned(),
+        Verb::Member => CHANGE_MEMBERS.to_owned(),
+        verb => format!("send `{}` requests", verb.name()),
+    };
+    Some((privilege, what))
 }
 
 /// A user's name as an author, or the uid if the name is missing or invalid. May block on NSS.
@@ -89,7 +114,10 @@ pub fn name_of(uid: u32) -> String {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_api::{LinkCommand, NodeRequest, PartitionCommand, Question, RelayRequest};
+    use raftbank_api::{
+        Consistency, DaemonRequest, LeaderRequest, LinkCommand, NodeRequest, PartitionCommand, Question, RelayRequest,
+        Write,
+    };
     use raftbank_ledger::{Account, Amount, Asset, Leg, Operation, Request, RequestId, Step, Transaction, Verb};
 
     use super::{Rights, check_relay};
@@ -102,15 +130,11 @@ mod tests {
         Rights::new(vec!["missing-user".into(), "gateway".into()])
     }
 
+    /// A write, its dry run, and a batch.
     fn writes(request: &[u8], by: &str) -> [NodeRequest; 3] {
-        let request = request.to_vec();
-        let by = by.to_owned();
-        let timeout_ms = 0;
-        [
-            NodeRequest::Write { request: request.clone(), by: by.clone(), timeout_ms },
-            NodeRequest::WriteWithBalances { request: request.clone(), by: by.clone(), timeout_ms },
-            NodeRequest::WriteMany { requests: request, by, timeout_ms },
-        ]
+        let one = Write { by: by.to_owned(), ..Write::one(request.to_vec()) };
+        let dry_run = Write { dry_run: Some(Consistency::Local), ..one.clone() };
+        [one.into(), dry_run.into(), Write { by: by.to_owned(), ..Write::many(request.to_vec()) }.into()]
     }
 
     #[test]
@@ -133,7 +157,7 @@ mod tests {
                 let allowed = rights.check(&mut request, user, by_owner);
                 assert_eq!(allowed.is_ok(), author.is_some(), "{user:?} for {by:?}: {allowed:?}");
                 if let Some(author) = author {
-                    assert_eq!(request.author_mut().map(|by| by.as_str()), Some(author));
+                    assert_eq!(request.as_write().map(|write| write.by.as_str()), Some(author));
                 }
             }
         }
@@ -147,16 +171,16 @@ mod tests {
         let asset = Asset::new("EUR", 2).expect("an asset");
         let request = Request::new(RequestId::parse("a").expect("an id"), Operation::Asset(asset));
         let request = request.expect("a request").encode();
-        let [write, with_balances, _] = writes(&request, "bob");
-        let change = NodeRequest::ChangeMembers { request: Vec::new(), by: String::new(), force: false, timeout_ms: 0 };
-        let lead = NodeRequest::Lead { node: "n1".into(), timeout_ms: 0 };
-        let invite = NodeRequest::Invite { node: "n1".into() };
-        let finalize = NodeRequest::Finalize { id: "f".into(), level: 2, force: false, timeout_ms: 0 };
-        for mut request in [write, with_balances, change, lead, invite, finalize] {
+        let [write, dry_run, _] = writes(&request, "bob");
+        let change = Write::one(vec![Verb::Member.byte()]).into();
+        let lead = LeaderRequest::Lead("n1".into()).into();
+        let invite = DaemonRequest::Invite("n1".into()).into();
+        let finalize = LeaderRequest::Finalize { id: "f".into(), level: 2 }.into();
+        for mut request in [write, dry_run, change, lead, invite, finalize] {
             rights().check(&mut request, GATEWAY, false).expect_err("reserved");
             rights().check(&mut request, ROOT, true).expect("root may do everything");
         }
-        rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("any user may read");
+        rights().check(&mut NodeRequest::STATUS.clone(), GATEWAY, false).expect("any user may read");
     }
 
     #[test]
@@ -164,9 +188,8 @@ mod tests {
         for (key, is_open) in [("raftbank/settings/token/a", false), ("settings", true)] {
             let put = Operation::Put { key: key.into(), value: Vec::new() };
             let request = Request::new(RequestId::parse("a").expect("an id"), put).expect("a request").encode();
-            let [write, with_balances, _] = writes(&request, "");
-            let execute = NodeRequest::Execute { request, by: String::new(), timeout_ms: 0, is_remainder: false };
-            for request in [write, with_balances, execute.clone().unless(b"raftbank/settings/b", 5), execute] {
+            let [write, dry_run, _] = writes(&request, "");
+            for request in [write, dry_run] {
                 let is_allowed = |user, by_owner| rights().check(&mut request.clone(), user, by_owner).is_ok();
                 assert_eq!([is_allowed(ALICE, false), is_allowed(GATEWAY, false)], [is_open; 2], "{request:?}");
                 assert!(is_allowed(ROOT, true));
@@ -183,7 +206,7 @@ mod tests {
             (RelayRequest::Link(LinkCommand::Loss { percent: 1.0, for_ms: None }), false),
             (RelayRequest::Diagnose, false),
         ] {
-            let request = NodeRequest::ToRelay(request);
+            let request = DaemonRequest::ToRelay(request).into();
             assert_eq!([true, false].map(|by_root| check_relay(&request, by_root).is_ok()), [true, is_open]);
         }
     }
@@ -202,17 +225,8 @@ mod tests {
             let transaction = Transaction::new(vec![Step::Transfer(leg.clone()), last], Vec::new());
             let request = Request::new(id.clone(), Operation::Transaction(Box::new(transaction)));
             let request = request.expect("a request").encode();
-            let by = String::new;
-            let [write, with_balances, _] = writes(&request, "");
-            for request in [
-                write,
-                with_balances,
-                NodeRequest::WriteRemainder { request: request.clone(), by: by(), timeout_ms: 0 },
-                NodeRequest::Execute { request: request.clone(), by: by(), timeout_ms: 0, is_remainder: false },
-                NodeRequest::ExecuteDryRun { request: request.clone(), by: by(), height_min: 0, is_remainder: false },
-                NodeRequest::DryRun { request: request.clone(), by: by(), height_min: 0 },
-                NodeRequest::ExplainedDryRun { request, by: by(), height_min: 0, is_remainder: false },
-            ] {
+            let [write, dry_run, _] = writes(&request, "");
+            for request in [write, dry_run] {
                 let denial = rights().check(&mut request.clone(), ALICE, false).err();
                 assert_eq!(denial.is_some_and(|why| why.ends_with("may force a transfer or refund")), is_forced);
                 rights().check(&mut request.clone(), GATEWAY, false).expect("a gateway checks the role");
@@ -230,8 +244,8 @@ mod tests {
         assert!(Verb::ALL.iter().filter(is_closed).map(|verb| verb.name()).eq(["member", "asset"]));
         // Neither metadata nor a dry run hides a verb.
         let request = vec![Verb::ReopenPeriod.byte() | 0x80];
-        let dry_run = NodeRequest::DryRun { request: request.clone(), by: String::new(), height_min: 0 };
-        for mut request in [writes(&request, "")[0].clone(), dry_run] {
+        let [write, dry_run, _] = writes(&request, "");
+        for mut request in [write, dry_run] {
             rights().check(&mut request, ALICE, false).expect_err("reserved");
         }
     }

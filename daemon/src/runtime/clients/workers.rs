@@ -4,20 +4,23 @@
 
 use std::cell::Cell;
 use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
 
-use raftbank_api::consensus::{ConsensusReply, LOG_RECORDS_MAX};
-use raftbank_api::route::{IndexQuery, Listing};
-use raftbank_api::{AccountReply, FailKind, HistoryQuery, MANY_REQUESTS_MAX, NodeReply};
+use raftbank_api::consensus::LOG_RECORDS_MAX;
+use raftbank_api::{
+    AccountReply, BackupEvent, FailKind, HeldReply, HistoryQuery, IndexQuery, Listing, NodeReply, PaymentScope,
+    RefusalCause, StatusReply,
+};
 use raftbank_index::{View, Zone};
 use raftbank_ledger::{Account, AccountState, Hash, State, TIME_ZONE_KEY};
-use raftbank_node::{Node, log_record};
+use raftbank_node::log_record;
 use raftbank_query::listing::{self, NameOrder};
 use raftbank_query::{Error, Source};
 use raftbank_store::{SledReader, StoreError};
 use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::background::{self, ClientSink};
+use super::background::{self, ClientSink, Impatient};
 use super::fair_queue::FairQueue;
 use super::past_state::PastState;
 use super::response::{Response, failed};
@@ -28,7 +31,7 @@ use crate::verify::ExpectedCheckpoint;
 
 /// Concurrent reads of blocks and of proofs in the log tree.
 const BLOCK_READS_MAX: usize = 3;
-/// Concurrent reads of a few index rows, which look up a request, complete a balance or resolve a refund.
+/// Concurrent reads of a few index rows, which look up a request or complete a balance.
 const POINT_READS_MAX: usize = 8;
 /// Concurrent pages of history, lists of entries and past balances.
 const SHORT_LISTS_MAX: usize = 4;
@@ -40,6 +43,8 @@ const READS_PER_WAKEUP: usize = 16;
 const QUERIES_MAX: usize = 16;
 /// Concurrent explanations of old refusals.
 const EXPLANATIONS_MAX: usize = 4;
+/// How long a refusal waits for its explanation.
+const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Concurrent verifications, and concurrent replays to a past state. Each holds a second state in memory.
 const REPLAYS_MAX: usize = 1;
 /// Concurrent streams of all accounts, and as many pages: a slow reader of a stream must not delay pages.
@@ -184,19 +189,16 @@ impl Workers {
         use IndexQuery as Q;
         let head = state.tip().height;
         let pool = match query {
-            Q::BalanceProof { account, height, is_salted } => {
-                return self.prove(account, height.unwrap_or(head), is_salted, responder, state);
+            Q::BalanceProof { account, height } => {
+                return self.prove(account, height.unwrap_or(head), responder, state);
             }
-            Q::Block(_) | Q::BlockPrefix(_) | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => {
-                &self.block_reads
-            }
-            Q::ResolveRefund(_) => &self.point_reads,
-            Q::EntryAt { .. } | Q::Details(_) => &self.point_reads,
+            Q::Block { .. } | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => &self.block_reads,
+            Q::Payment(ref query) if query.scope == PaymentScope::Details => &self.point_reads,
+            Q::Payment(_) => &self.short_streams,
             Q::Entries(ref ids) if ids.len() == 1 => &self.point_reads,
-            Q::Entries(_) | Q::AccountAt { .. } => &self.short_lists,
-            Q::Payment(_) | Q::Refunds(_) | Q::HoldSteps { .. } => &self.short_streams,
+            Q::Entries(_) => &self.short_lists,
             Q::Voters => &self.replays,
-            Q::Report(_) | Q::Search { .. } | Q::Movements { .. } | Q::History { .. } => &self.queries,
+            Q::Report(_) | Q::Search(_) => &self.queries,
         };
         let zone = zone_of(state);
         self.spawn(pool, responder, move |reader, caller| {
@@ -215,10 +217,10 @@ impl Workers {
     }
 
     /// Proves a balance: at once if the state at that height is in memory, and otherwise after rebuilding it.
-    fn prove(&self, account: String, height: u64, is_salted: bool, responder: Responder<NodeReply>, now: &State) {
+    fn prove(&self, account: String, height: u64, responder: Responder<NodeReply>, now: &State) {
         let head = now.tip().height;
         let parsed = Account::parse(&account);
-        let prove = move |state: &State| raftbank_query::balance_proof(&account, state, is_salted);
+        let prove = move |state: &State| raftbank_query::balance_proof(&account, state);
         let immediate = match parsed {
             Err(error) => Some(Err(error.into())),
             Ok(_) if height == head => Some(prove(now)),
@@ -240,6 +242,15 @@ impl Workers {
 
     /// Serves a page of the accounts, all of them, their totals or their turnover.
     pub(super) fn list(&self, request: Listing, responder: Responder<NodeReply>, state: &State) {
+        let zone = zone_of(state);
+        let head = state.tip().height;
+        // One account needs no snapshot.
+        if let Listing::Accounts { at, only: Some(account) } = request {
+            return self.spawn(&self.short_lists, responder, move |reader, caller| {
+                let view = view(reader, head)?.in_zone(zone);
+                raftbank_query::account_at(&view, &account, at.unwrap_or(head.into()), caller)
+            });
+        }
         let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
         let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
             let message = "too many account listings are in progress on this node; retry shortly".to_owned();
@@ -247,24 +258,22 @@ impl Workers {
             return;
         };
         let pool = match request {
-            Listing::Page(_) | Listing::PageTotals(_) | Listing::Totals { at: None, .. } => &self.pages,
+            Listing::Page(_) | Listing::Totals { at: None, .. } => &self.pages,
             Listing::Turnover(_) => &self.queries,
-            Listing::Current | Listing::Past { .. } | Listing::Totals { .. } => &self.streams,
+            Listing::Accounts { .. } | Listing::Totals { .. } => &self.streams,
         };
         let snapshot = state.account_snapshot();
         let order = Arc::clone(&self.name_order);
-        let zone = zone_of(state);
         self.spawn(pool, responder, move |reader, caller| {
             let _pinned = pinned;
             let height = snapshot.height;
             let view = |reader, height| view(reader, height).map(|view| view.in_zone(zone));
             match request {
                 Listing::Page(query) => Ok(listing::page(&snapshot, &order, &query)),
-                Listing::PageTotals(query) => Ok(listing::totals(&snapshot, &query)),
                 Listing::Turnover(query) => raftbank_query::turnover(&view(reader, height)?, &snapshot, &query, caller),
-                Listing::Current => listing::all(&snapshot, caller),
-                Listing::Past { at, is_stream } => {
-                    raftbank_query::accounts_at(&view(reader, height)?, &snapshot, at, is_stream, caller)
+                Listing::Accounts { at: None, .. } => listing::all(&snapshot, caller),
+                Listing::Accounts { at: Some(at), .. } => {
+                    raftbank_query::accounts_at(&view(reader, height)?, &snapshot, at, caller)
                 }
                 Listing::Totals { prefix, at: None } => listing::totals_under(&snapshot, &prefix),
                 Listing::Totals { prefix, at: Some(at) } => {
@@ -277,24 +286,24 @@ impl Workers {
     /// Merges the expired holds in the index into the `recent` ones that the node still has in memory.
     pub(super) fn expired_holds(
         &self,
-        recent: NodeReply,
+        recent: HeldReply,
         after: (u64, String),
         until_ms: u64,
         responder: Responder<NodeReply>,
     ) {
-        self.spawn(&self.block_reads, responder, move |reader, _| match recent {
-            NodeReply::Held(recent) => raftbank_query::expired(&reader.index().view(), recent, &after, until_ms),
-            refusal => Ok(refusal),
+        self.spawn(&self.block_reads, responder, move |reader, _| {
+            raftbank_query::expired(&reader.index().view(), recent, &after, until_ms)
         });
     }
 
     /// Adds the newest records that the node does not have in memory, as after a restart, and responds.
-    pub(super) fn complete_log(&self, mut reply: Box<ConsensusReply>, responder: Responder<NodeReply>) {
-        let end = reply.status.last_index + 1;
+    pub(super) fn complete_log(&self, mut reply: Box<StatusReply>, responder: Responder<NodeReply>) {
+        let end = reply.last_index + 1;
         let first = end.saturating_sub(LOG_RECORDS_MAX).max(1);
-        let missing = reply.log.as_ref().map_or(0..0, |log| first..log.first().map_or(end, |record| record.index));
+        let missing =
+            reply.consensus.log.as_ref().map_or(0..0, |log| first..log.first().map_or(end, |record| record.index));
         if missing.is_empty() {
-            responder.finish(&NodeReply::Consensus(reply));
+            responder.finish(&NodeReply::Status(reply));
             return;
         }
         self.spawn(&self.block_reads, responder, move |reader, _| -> Result<_, Error> {
@@ -302,9 +311,9 @@ impl Workers {
             for index in missing.rev() {
                 let records = reader.ready_records(index, 1).map_err(|error| Error::Storage(Box::new(error)))?;
                 let Some(record) = records.first() else { break };
-                reply.log.get_or_insert_default().insert(0, log_record(record, reply.status.commit_index));
+                reply.consensus.log.get_or_insert_default().insert(0, log_record(record, reply.commit_index));
             }
-            Ok(NodeReply::Consensus(reply))
+            Ok(NodeReply::Status(reply))
         });
     }
 
@@ -335,29 +344,28 @@ impl Workers {
         });
     }
 
-    /// Names the causes of refusals: at once if the node remembers all of them, and otherwise from the index.
-    pub(super) fn explain(&self, positions: &[(u64, u32)], responder: Responder<NodeReply>, node: &Node) {
-        if positions.len() > MANY_REQUESTS_MAX {
-            let message = format!("{} positions; at most {MANY_REQUESTS_MAX} at a time", positions.len());
-            responder.finish(&failed(FailKind::Usage, "too_many", message));
-            return;
-        }
-        let known: Vec<_> = positions.iter().map(|position| node.refusal_cause(*position)).collect();
-        let missing: Vec<_> =
-            positions.iter().zip(&known).filter(|(_, cause)| cause.is_none()).map(|(at, _)| *at).collect();
-        if missing.is_empty() {
-            responder.finish(&NodeReply::Explained { causes: known.into_iter().flatten().collect() });
-            return;
-        }
+    /// Derives the causes of refusals that the node no longer remembers, and passes them to `respond` together with
+    /// the index. Their outcomes are known already, so a search that takes too long leaves the causes empty.
+    pub(super) fn explain(
+        &self,
+        positions: Vec<(u64, u32)>,
+        responder: Responder<NodeReply>,
+        head: u64,
+        respond: impl FnOnce(Result<(View, Vec<RefusalCause>), Error>) -> Response + Send + 'static,
+    ) {
         let Pool::Slow(replays) = &self.replays else { unreachable!("replays are slow") };
         let replays = Arc::clone(replays);
-        let head = node.state().tip().height;
-        self.spawn(&self.explanations, responder, move |reader, caller| -> Result<_, Error> {
-            let view = view(reader, head)?;
-            let mut derived =
-                raftbank_query::explain(&view, &missing, || replays.try_acquire().ok(), caller)?.into_iter();
-            let causes = known.into_iter().filter_map(|cause| cause.or_else(|| derived.next())).collect();
-            Ok(NodeReply::Explained { causes })
+        let deadline = Instant::now() + EXPLANATION_TIMEOUT;
+        self.spawn(&self.explanations, responder, move |reader, caller| {
+            let explained = view(reader, head).and_then(|view| {
+                let sink = Impatient { caller, deadline };
+                let causes = match raftbank_query::explain(&view, &positions, || replays.try_acquire().ok(), &sink) {
+                    Err(Error::Disconnected) => vec![RefusalCause::default(); positions.len()],
+                    causes => causes?,
+                };
+                Ok((view, causes))
+            });
+            respond(explained)
         });
     }
 
@@ -372,34 +380,23 @@ impl Workers {
         });
     }
 
-    /// Reports on the data directory, after recording a backup that ends at `backup_height`.
-    pub(super) fn storage(&self, backup_height: Option<u64>, responder: Responder<NodeReply>) {
+    /// Reports on the data directory, after recording what has happened to a backup.
+    pub(super) fn storage(&self, event: Option<BackupEvent>, responder: Responder<NodeReply>) {
         let scrubber = self.scrubber.clone();
         self.spawn(&self.pages, responder, move |_, _| {
-            if let Some(Err(error)) = backup_height.map(|height| last_backup::write(scrubber.data_dir(), height)) {
-                return Ok(failed(FailKind::Internal, "disk", format!("cannot record the backup: {error}")));
+            let dir = scrubber.data_dir();
+            let (what, recorded) = match event {
+                Some(BackupEvent::Taken { height }) => ("backup", last_backup::write(dir, height)),
+                Some(BackupEvent::Verified { passed }) => {
+                    ("verification", last_backup::write_verification(dir, Some(passed)))
+                }
+                None => ("", Ok(())),
+            };
+            if let Err(error) = recorded {
+                return Ok(failed(FailKind::Internal, "disk", format!("cannot record the {what}: {error}")));
             }
             let unreadable = |error: StoreError| failed(FailKind::Internal, "disk", error.to_string());
-            Ok(scrubber.status().map_or_else(unreadable, NodeReply::Storage))
-        });
-    }
-
-    pub(super) fn maintenance(&self, responder: Responder<NodeReply>) {
-        let scrubber = self.scrubber.clone();
-        self.spawn(&self.pages, responder, move |_, _| {
-            let unreadable = |error: StoreError| failed(FailKind::Internal, "disk", error.to_string());
-            Ok(scrubber.maintenance().map_or_else(unreadable, NodeReply::Maintenance))
-        });
-    }
-
-    /// Reports the last verification of a backup, after recording a new result.
-    pub(super) fn backup_verification(&self, passed: Option<bool>, responder: Responder<NodeReply>) {
-        let dir = self.scrubber.data_dir().to_owned();
-        self.spawn(&self.pages, responder, move |_, _| {
-            if let Some(Err(error)) = passed.map(|passed| last_backup::write_verification(&dir, Some(passed))) {
-                return Ok(failed(FailKind::Internal, "disk", format!("cannot record the verification: {error}")));
-            }
-            Ok(NodeReply::BackupVerification(last_backup::read_verification(&dir)))
+            Ok(scrubber.status().map(Box::new).map_or_else(unreadable, NodeReply::Storage))
         });
     }
 }

@@ -5,7 +5,7 @@
 
 use raftbank_client::api::{FailKind, When};
 use raftbank_client::ledger::{Block, Hash};
-use raftbank_client::{ApiError, NodeClient, Span};
+use raftbank_client::{ApiError, Consistency, NodeClient, Span};
 use raftbank_proofs::block_json;
 
 /// Fewer than a connection buffers for a stream, so that an unread page blocks no other request.
@@ -29,6 +29,7 @@ impl ChainExport {
     /// Begins an export that includes every write in `span` that was acknowledged before the call.
     pub async fn open(client: NodeClient, span: Span) -> Result<Self, ApiError> {
         let head = client.caught_up_height().await?;
+        let client = client.reading(Consistency::AtLeast(head));
         let calendar = client.calendar().await?;
         let from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
         let to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
@@ -53,7 +54,7 @@ impl ChainExport {
             // The client may have failed over, and to a node that is behind.
             Err(error) if error.kind != FailKind::Corruption => {
                 tracing::debug!("reading the blocks after {height} again: {error}");
-                self.client.catch_up().await?;
+                self.client = self.client.catch_up().await?;
                 self.read_after(height, hash, count).await?
             }
             page => page?,

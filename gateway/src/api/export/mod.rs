@@ -125,7 +125,7 @@ pub async fn export_body(
     };
     let client = caller.client();
     let download = Download::admit(caller)?;
-    client.catch_up().await?;
+    let client = client.catch_up().await?;
     let journal = client.journal_stream(format, span, audience).await?.with_account_types(types)?;
     let pieces = stream::try_unfold(journal, |mut journal| async move {
         Ok(journal.next().await?.map(|piece| (piece.into_bytes(), journal)))

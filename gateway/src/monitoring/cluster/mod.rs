@@ -13,10 +13,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use raftbank_client::api::member_health::LeaderReport;
 use raftbank_client::api::{
-    ApiError, BackupVerification, Diagnosis, Level, MaintenanceReply, MemberPart, RelayStatusReply, StatusReply,
-    StorageReply,
+    ApiError, BackupVerification, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply, StorageReply,
 };
-use raftbank_frontend::members::NodeView;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -31,13 +29,11 @@ const INVALID_FRAME_CODES: [&str; 3] = ["damaged", "wrong_record", "impossible"]
 pub async fn collect(app: &App) -> Registry {
     let nodes = app.nodes.iter().map(|(socket, node)| {
         let node = node.within(DEADLINE);
-        // Queries of their own: an older node does not support them, and is up all the same.
+        // A query of its own: a node whose disk hangs is up all the same.
         let storage = node.clone();
-        let verification = node.clone();
-        let verification = query(async move { verification.backup_verification().await });
-        let health = query(async move { tokio::try_join!(NodeView::read(&node, false), node.diagnose()) });
-        let storage = query(async move { Ok((storage.storage().await?, storage.maintenance().await.ok())) });
-        (socket.display().to_string(), health, storage, verification)
+        let health = query(async move { tokio::try_join!(node.status(), node.diagnose()) });
+        let storage = query(async move { storage.storage().await });
+        (socket.display().to_string(), health, storage)
     });
     let relays = app.config.bank.relays.iter().zip(&app.relays).map(|(socket, relay)| {
         let relay = relay.within(DEADLINE);
@@ -47,24 +43,20 @@ pub async fn collect(app: &App) -> Registry {
     let relays: Vec<_> = relays.collect();
     let mut samples = Samples::default();
     let mut responses = Vec::new();
-    for (at, (socket, task, storage, verification)) in nodes.into_iter().enumerate() {
+    for (at, (socket, task, storage)) in nodes.into_iter().enumerate() {
         let reply = task.await.ok().flatten();
         samples.node_up(&socket, reply.is_some());
         if let Some((view, diagnosis)) = reply {
-            let status = &view.status;
+            let status = &view;
             samples.node(&socket, status, &diagnosis);
             samples.cluster(status, app.client.cluster());
-            if let Some(report) = &view.report {
+            if let Some(report) = &view.consensus.report {
                 samples.member_health(&status.node, report);
             }
-            if let Ok(Some((storage, maintenance))) = storage.await {
+            if let Ok(Some(storage)) = storage.await {
                 samples.storage(&status.node, &storage);
-                if let Some(maintenance) = &maintenance {
-                    samples.maintenance(&status.node, maintenance);
-                }
-            }
-            if let Ok(Some(last)) = verification.await {
-                samples.backup_verification(&status.node, last);
+                samples.maintenance(&status.node, &storage);
+                samples.backup_verification(&status.node, storage.backup_verification);
             }
             responses.push((at, view));
         }
@@ -206,7 +198,7 @@ impl Samples {
         }
     }
 
-    fn maintenance(&mut self, node: &str, maintenance: &MaintenanceReply) {
+    fn maintenance(&mut self, node: &str, maintenance: &StorageReply) {
         let labels = [("node", node)];
         let help = "Sealed log ranges that were rewritten from the index; deleting the evidence resets it";
         self.total("node_repairs", help, &labels, maintenance.repairs);

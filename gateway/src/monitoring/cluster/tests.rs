@@ -21,6 +21,7 @@ fn status() -> StatusReply {
         height: 60,
     };
     StatusReply {
+        consensus: Default::default(),
         node: "n1".to_owned(),
         role: NodeRole::Leader,
         leader: None,
@@ -88,8 +89,7 @@ fn exposition() -> String {
     let last_backup = Some(LastBackup { finished_ms: 9_500, height: 1 });
     samples.storage("n1", &StorageReply { last_scrub, last_backup, ..storage });
     samples.storage("n2", &StorageReply { scrubbing_bytes: Some(0), ..storage });
-    let mut maintenance = MaintenanceReply::default();
-    maintenance.backup_interval_ms = Some(300_000);
+    let maintenance = StorageReply { backup_interval_ms: Some(300_000), ..StorageReply::default() };
     samples.maintenance("n1", &maintenance);
     samples.backup_verification("n1", Some(BackupVerification { time_ms: 9_750, passed: Some(false) }));
     samples.backup_verification("n2", Some(BackupVerification { time_ms: 9_500, passed: None }));

@@ -117,9 +117,9 @@ async fn block(
     let client = visitor.caller.client();
     client.check_serving().await?;
     let freshness = app.try_catch_up().await;
-    let read =
-        async { client.current(|| client.block(height)).await.map_err(|error| Problem::from(error).of_lookup()) };
-    let block = quorum::look_up(&freshness, read).await?;
+    let read = async { client.block(height).await.map_err(|error| Problem::from(error).of_lookup()) };
+    let block = quorum::look_up(freshness, read).await?;
+    let client = client.reading(freshness);
     let header = &block.header;
     let next = from.saturating_add(ROWS_MAX);
     let mut rows: Vec<_> = requests(&block).skip(from).take(ROWS_MAX).collect();

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use raftbank_client::ReadFreshness;
+use raftbank_client::Consistency;
 use tokio::time::{sleep, timeout};
 
 use crate::app::App;
@@ -15,26 +15,26 @@ pub const NO_QUORUM: &str = "no_quorum";
 /// Longer than an ordinary election, and than a read from a node's own state.
 pub const PATIENCE: Duration = Duration::from_millis(600);
 
-/// Lets the node catch up with the quorum.
+/// Lets the node catch up with the quorum, and returns the consistency of the reads that rely on that.
 ///
 /// # Errors
 /// There is none.
-pub async fn catch_up(app: &App) -> Result<(), Problem> {
+pub async fn catch_up(app: &App) -> Result<Consistency, Problem> {
     let began = Instant::now();
-    while app.try_catch_up().await.is_stale() {
+    loop {
+        let consistency = app.try_catch_up().await;
+        if !consistency.is_stale() {
+            return Ok(consistency);
+        }
         if began.elapsed() >= PATIENCE {
             return Err(no_quorum());
         }
         sleep(PATIENCE / 8).await;
     }
-    Ok(())
 }
 
 /// Runs a lookup that needs a quorum only if the node lacks what it looks for.
-pub async fn look_up<T>(
-    freshness: &ReadFreshness,
-    read: impl Future<Output = Result<T, Problem>>,
-) -> Result<T, Problem> {
+pub async fn look_up<T>(freshness: Consistency, read: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
     if freshness.is_stale() { timeout(PATIENCE, read).await.map_err(|_| no_quorum())? } else { read.await }
 }
 

@@ -66,8 +66,8 @@ impl FromRequestParts<Arc<App>> for Visitor {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Response> {
-        let LoggedIn(visitor) = LoggedIn::from_request_parts(parts, app).await?;
-        quorum::catch_up(app).await.map_err(IntoResponse::into_response)?;
+        let LoggedIn(mut visitor) = LoggedIn::from_request_parts(parts, app).await?;
+        visitor.caller.consistency = quorum::catch_up(app).await.map_err(IntoResponse::into_response)?;
         Ok(visitor)
     }
 }

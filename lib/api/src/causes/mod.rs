@@ -27,7 +27,6 @@ pub const NAME_ITS_STEP: &str = "name its step";
 
 /// What went wrong, where an error's code covers several cases that need different advice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ErrorCause {
     /// No quorum has responded, so waiting longer is unlikely to help.
     NoQuorum,
@@ -70,7 +69,6 @@ pub const TWO_PROCESSES: &str = "two processes";
 
 /// Why a relay does not serve a node, from [`RelayConnection::refused`](crate::RelayConnection::refused).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RelayRefusal {
     /// An operator must repair the relay or the node's configuration.
     Problem(RelayProblem),
@@ -177,7 +175,6 @@ pub fn exposed_by(evidence: &str) -> Option<&str> {
 
 /// Why a node has set its corruption flag. The flag of every release holds only the text of the store's error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CorruptionCause {
     /// A sealed log range is damaged, and `raftbankd --repair` can rewrite it from the index. Only releases before
     /// 0.8.0 stop for this.

@@ -1,13 +1,22 @@
 //! Requests that map to one call of a node: keys, status, blocks, checkpoints and membership.
 
+use crate::input::names::usage_error;
+use std::time::Duration;
+
+use raftbank_api::member_health::LAG_MS_MAX;
 use raftbank_api::{
-    ApiError, BackupVerification, Diagnosis, FailKind, Interest, KeysReply, NodeReply, NodeRequest, QueueReply,
-    StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When,
+    ApiError, BackupEvent, DaemonRequest, Diagnosis, FailKind, IndexQuery, Interest, KeysReply, LeaderRequest,
+    NodeQuery, NodeReply, NodeRequest, QueueReply, StateQuery, StatusReply, StorageReply, ValueReply, VerifiedReply,
+    WatchEvent, When,
 };
-use raftbank_ledger::{Block, Hash};
+use raftbank_ledger::{Block, Hash, RequestId};
+use raftbank_query::unknown_request;
 
 use crate::transport::{answer, damaged, newer, unexpected};
 use crate::{NodeClient, Stream};
+
+/// A check of the members must outlast the wait for a hung disk.
+const CHECK_TIMEOUT_MIN: Duration = Duration::from_millis(2 * LAG_MS_MAX);
 
 /// Unless stated otherwise, these fail as [`Client::ask`](crate::Client::ask) does. With `local`, the node responds at
 /// once from its own, possibly stale state; otherwise a read sees every write acknowledged before it.
@@ -15,8 +24,7 @@ use crate::{NodeClient, Stream};
 impl NodeClient {
     /// The value under a key.
     pub async fn get(&self, key: impl Into<Vec<u8>>, local: bool) -> Result<ValueReply, ApiError> {
-        let request = NodeRequest::Get { key: key.into(), local, timeout_ms: 0 };
-        answer!(self.ask(request).await?, NodeReply::Value(value) => value)
+        answer!(self.local_if(local).read(StateQuery::Get(key.into())).await?, NodeReply::Value(value) => value)
     }
 
     /// Lists the keys that start with `prefix`, with the sizes of their values. `after` is the cursor of the previous
@@ -27,81 +35,68 @@ impl NodeClient {
         after: Option<Vec<u8>>,
         local: bool,
     ) -> Result<KeysReply, ApiError> {
-        let height_min = if local { 0 } else { self.caught_up_height().await? };
-        let request = NodeRequest::Keys { prefix: prefix.into(), after, local: true, timeout_ms: 0 };
-        let keys = answer!(self.ask(request).await?, NodeReply::Keys(keys) => keys)?;
-        ApiError::unless_reached(keys.height, height_min).map(|()| keys)
+        let reply = self.local_if(local).read(StateQuery::Keys { prefix: prefix.into(), after }).await?;
+        answer!(reply, NodeReply::Keys(keys) => keys)
     }
 
     /// The node's status and its view of the cluster.
     pub async fn status(&self) -> Result<StatusReply, ApiError> {
-        answer!(self.ask(NodeRequest::Status).await?, NodeReply::Status(status) => status)
+        answer!(self.ask(NodeRequest::STATUS).await?, NodeReply::Status(status) => *status)
+    }
+
+    /// [`NodeClient::status`] with the newest records of the node's log.
+    pub async fn status_with_log(&self) -> Result<StatusReply, ApiError> {
+        answer!(self.ask(NodeQuery::Status { with_log: true }).await?, NodeReply::Status(status) => *status)
+    }
+
+    /// [`NodeClient::leader_status`], after the leader has probed every member's disk. Only an administrator may ask.
+    pub async fn check_members(&self) -> Result<StatusReply, ApiError> {
+        let node = self.within(self.timeout().max(CHECK_TIMEOUT_MIN));
+        answer!(node.ask(LeaderRequest::Status { probes_disks: true }).await?, NodeReply::Status(status) => *status)
     }
 
     /// Transfers leadership to a member, and returns its term once it is the leader.
     pub async fn lead(&self, node: impl Into<String>) -> Result<u64, ApiError> {
-        let reply = self.ask(NodeRequest::Lead { node: node.into(), timeout_ms: 0 }).await?;
+        let reply = self.ask(LeaderRequest::Lead(node.into())).await?;
         answer!(reply, NodeReply::Leads { term, .. } => term)
     }
 
     /// The node's request queue.
     pub async fn queue(&self) -> Result<QueueReply, ApiError> {
-        answer!(self.ask(NodeRequest::Queue).await?, NodeReply::Queue(queue) => queue)
+        answer!(self.ask(NodeQuery::Queue).await?, NodeReply::Queue(queue) => queue)
     }
 
     /// The node's health.
     pub async fn diagnose(&self) -> Result<Diagnosis, ApiError> {
-        answer!(self.ask(NodeRequest::Diagnose).await?, NodeReply::Diagnosis(diagnosis) => *diagnosis)
+        answer!(self.ask(NodeQuery::Diagnose).await?, NodeReply::Diagnosis(diagnosis) => *diagnosis)
     }
 
-    /// The contents of the node's data directory, and its last scrub.
+    /// The contents of the node's data directory, its last scrub and its last backup.
     ///
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
     pub async fn storage(&self) -> Result<StorageReply, ApiError> {
-        answer!(self.ask(NodeRequest::Storage).await?, NodeReply::Storage(storage) => storage)
+        answer!(self.ask(DaemonRequest::Storage).await?, NodeReply::Storage(storage) => *storage)
     }
 
-    /// The figures that [`NodeClient::storage`] lacks.
-    #[doc(hidden)]
-    pub async fn maintenance(&self) -> Result<raftbank_api::MaintenanceReply, ApiError> {
-        answer!(self.ask(NodeRequest::Maintenance).await?, NodeReply::Maintenance(reply) => reply)
-    }
-
-    /// Tells the node that a backup up to this height has finished, for `doctor` and the metrics.
-    ///
-    /// # Errors
-    /// As [`NodeClient::storage`].
-    pub async fn record_backup(&self, height: u64) -> Result<(), ApiError> {
-        answer!(self.ask(NodeRequest::RecordBackup { height }).await?, NodeReply::Storage(_) => ())
-    }
-
-    /// The last verification of a backup that was recorded at this node.
-    ///
-    /// # Errors
-    /// As [`Client::ask`](crate::Client::ask).
-    pub async fn backup_verification(&self) -> Result<Option<BackupVerification>, ApiError> {
-        answer!(self.ask(NodeRequest::BackupVerification).await?, NodeReply::BackupVerification(last) => last)
-    }
-
-    /// Tells the node how the verification of a backup has ended, for `doctor` and the metrics.
-    ///
-    /// # Errors
-    /// As [`NodeClient::backup_verification`].
-    pub async fn record_verification(&self, passed: bool) -> Result<(), ApiError> {
-        answer!(self.ask(NodeRequest::RecordVerification { passed }).await?, NodeReply::BackupVerification(_) => ())
+    /// Tells the node about a backup or its verification, for `doctor` and the metrics.
+    pub async fn record_backup(&self, event: BackupEvent) -> Result<(), ApiError> {
+        answer!(self.ask(DaemonRequest::RecordBackup(event)).await?, NodeReply::Storage(_) => ())
     }
 
     /// Subscribes to the node's events.
     pub async fn watch(&self, interest: Interest) -> Result<Events, ApiError> {
-        Ok(Events(self.stream(NodeRequest::Watch(interest)).await?))
+        Ok(Events(self.stream(NodeQuery::Watch(interest)).await?))
     }
 
     /// A request's height and index in the chain. It reports `unknown_request` only after catching up with a quorum.
     pub async fn find(&self, id: impl Into<String>) -> Result<(u64, u32), ApiError> {
-        let id = id.into();
-        let reply = self.current(|| self.ask(NodeRequest::Find { id: id.clone() })).await?;
-        answer!(reply, NodeReply::Found { height, index } => (height, index))
+        let id = &RequestId::parse(&id.into()).map_err(|error| usage_error("bad_id", error))?;
+        self.read_immutable(|node| async move {
+            let mut reply = node.ids(vec![id.to_string()]).await?;
+            reply.rows.pop().and_then(|row| row.position).ok_or_else(|| unknown_request(id, reply.height))
+        })
+        .await
     }
 
     /// The block at this height.
@@ -109,7 +104,7 @@ impl NodeClient {
     /// # Errors
     /// Corruption, if the node sends something else.
     pub async fn block(&self, height: u64) -> Result<Block, ApiError> {
-        let reply = self.ask(NodeRequest::Block { height }).await?;
+        let reply = self.read_chain(IndexQuery::Block { height, with_entries: true }).await?;
         let block = decode(&answer!(reply, NodeReply::Block { bytes } => bytes)?)?;
         if block.header.height == height {
             return Ok(block);
@@ -119,20 +114,20 @@ impl NodeClient {
 
     /// The leader's status, once a quorum has confirmed its leadership.
     pub async fn leader_status(&self) -> Result<StatusReply, ApiError> {
-        answer!(self.ask(NodeRequest::LeaderStatus { timeout_ms: 0 }).await?, NodeReply::Status(status) => status)
+        answer!(self.ask(LeaderRequest::Status { probes_disks: false }).await?, NodeReply::Status(status) => *status)
     }
 
     /// A block without its entries.
     pub async fn block_prefix(&self, height: u64) -> Result<Block, ApiError> {
-        let reply = self.ask(NodeRequest::BlockPrefix { height }).await?;
+        let reply = self.read_chain(IndexQuery::Block { height, with_entries: false }).await?;
         Block::decode_prefix(&answer!(reply, NodeReply::Block { bytes } => bytes)?).map_err(damaged)
     }
 
-    /// Streams the blocks between two heights or times. Without `to`, up to the node's current head.
+    /// Streams the blocks between two heights or times. Without `to`, up to the newest.
     pub async fn blocks(&self, from: impl Into<When>, to: Option<When>) -> Result<Blocks, ApiError> {
         let from = from.into();
         let next = if let When::Height(height) = from { Some(height) } else { None };
-        let stream = self.stream(NodeRequest::Blocks { from, to }).await?;
+        let stream = self.read_stream(IndexQuery::Blocks { from, to }).await?;
         Ok(Blocks { stream, count: 0, next, previous: None })
     }
 
@@ -144,25 +139,25 @@ impl NodeClient {
         progress: impl FnMut(u64, u64),
     ) -> Result<VerifiedReply, ApiError> {
         let against = against.map(|(size, root)| (size, root.0));
-        let reply = self.last(NodeRequest::Verify { against }, progress).await?;
+        let reply = self.stream(DaemonRequest::Verify { against }).await?.after_progress(progress).await?;
         answer!(reply, NodeReply::Verified(verified) => verified)
     }
 
     /// The latest checkpoint, once it covers `size_min` blocks. Its signatures are not verified.
     pub async fn checkpoint(&self, size_min: u64) -> Result<String, ApiError> {
-        let reply = self.ask(NodeRequest::Checkpoint { size_min, timeout_ms: 0 }).await?;
+        let reply = self.ask(NodeQuery::Checkpoint { size_min }).await?;
         answer!(reply, NodeReply::Checkpoint { note } => note)
     }
 
     /// The join file of a member that was added.
     pub async fn invite(&self, node: impl Into<String>) -> Result<String, ApiError> {
-        let reply = self.ask(NodeRequest::Invite { node: node.into() }).await?;
+        let reply = self.ask(DaemonRequest::Invite(node.into())).await?;
         answer!(reply, NodeReply::Invitation { text } => text)
     }
 
     /// Every voter change with its proof, unverified. `progress` receives the done and total counts.
     pub async fn voters(&self, mut progress: impl FnMut(u64, u64)) -> Result<Vec<String>, ApiError> {
-        let mut stream = self.stream(NodeRequest::Voters).await?;
+        let mut stream = self.read_stream(IndexQuery::Voters).await?;
         let mut proofs = Vec::new();
         loop {
             match stream.next().await? {
@@ -175,32 +170,24 @@ impl NodeClient {
 
     /// Proves that a block is in the log tree of this size (RFC 6962).
     pub async fn inclusion(&self, height: u64, size: u64) -> Result<Vec<Hash>, ApiError> {
-        self.hashes(NodeRequest::Inclusion { height, size }).await
+        self.hashes(IndexQuery::Inclusion { height, size }).await
     }
 
     /// Proves that the newer log tree extends the older one (RFC 6962).
     pub async fn consistency(&self, old: u64, new: u64) -> Result<Vec<Hash>, ApiError> {
-        self.hashes(NodeRequest::Consistency { old, new }).await
+        self.hashes(IndexQuery::Consistency { old, new }).await
     }
 
-    async fn hashes(&self, request: NodeRequest) -> Result<Vec<Hash>, ApiError> {
-        let reply = self.ask(request).await?;
+    async fn hashes(&self, query: IndexQuery) -> Result<Vec<Hash>, ApiError> {
+        let reply = self.read_chain(query).await?;
         answer!(reply, NodeReply::Hashes { hashes } => hashes.into_iter().map(Hash).collect())
     }
 
-    /// Returns the response that follows any number of progress reports.
-    pub(crate) async fn last(
-        &self,
-        request: NodeRequest,
-        mut progress: impl FnMut(u64, u64),
-    ) -> Result<NodeReply, ApiError> {
-        let mut stream = self.stream(request).await?;
-        loop {
-            match stream.next().await? {
-                NodeReply::Progress { done, total } => progress(done, total),
-                reply => return Ok(reply),
-            }
-        }
+    /// Reads a block, or hashes of blocks.
+    #[crate::boxed(Sync)]
+    async fn read_chain(&self, query: IndexQuery) -> Result<NodeReply, ApiError> {
+        let query = &query;
+        self.read_immutable(|node| async move { node.read(query.clone()).await }).await
     }
 }
 

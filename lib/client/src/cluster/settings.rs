@@ -1,13 +1,13 @@
 //! Reads the cluster's settings. They are written with a `put`, which only administrators may send for their keys.
 
 use raftbank_api::settings::SettingsReply;
-use raftbank_api::{ApiError, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, NodeReply, StateQuery};
 
 use crate::transport::answer;
 use crate::{Calendar, NodeClient, Span};
 
 impl NodeClient {
-    /// The version of the settings in this node's state, without their rows.
+    /// The version of the settings, without their rows.
     ///
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
@@ -15,7 +15,7 @@ impl NodeClient {
         self.settings_page(None).await
     }
 
-    /// All settings in this node's state. They include every change up to the version, and perhaps later ones.
+    /// All settings. They include every change up to the version, and perhaps later ones.
     ///
     /// # Errors
     /// As [`NodeClient::settings_version`].
@@ -31,13 +31,12 @@ impl NodeClient {
         Ok(all)
     }
 
-    /// The ledger's time zone and date, from this node's state.
+    /// The ledger's time zone and date.
     ///
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
     pub async fn calendar(&self) -> Result<Calendar, ApiError> {
-        let reply = self.ask(NodeRequest::Calendar).await?;
-        Calendar::decode(&answer!(reply, NodeReply::Calendar(calendar) => calendar)?)
+        Calendar::decode(&self.settings_page(None).await?.calendar?)
     }
 
     /// The calendar that a span depends on. One of heights and times needs no read.
@@ -46,6 +45,6 @@ impl NodeClient {
     }
 
     async fn settings_page(&self, after: Option<Vec<u8>>) -> Result<SettingsReply, ApiError> {
-        answer!(self.ask(NodeRequest::Settings { after }).await?, NodeReply::Settings(reply) => reply)
+        answer!(self.read(StateQuery::Settings { after }).await?, NodeReply::Settings(reply) => reply)
     }
 }

@@ -1,6 +1,6 @@
 //! Rolling upgrades: the chain's feature level, and raising it.
 
-use raftbank_api::{ALREADY_FINALIZED, ApiError, NodeReply, NodeRequest, UpgradeReply, WriteOutcome};
+use raftbank_api::{ALREADY_FINALIZED, ApiError, LeaderRequest, NodeQuery, NodeReply, UpgradeReply, WriteOutcome};
 use raftbank_ledger::RequestId;
 
 use crate::NodeClient;
@@ -12,18 +12,17 @@ impl NodeClient {
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
     pub async fn upgrade(&self) -> Result<UpgradeReply, ApiError> {
-        answer!(self.ask(NodeRequest::Upgrade).await?, NodeReply::Upgrade(upgrade) => upgrade)
+        answer!(self.ask(NodeQuery::Upgrade).await?, NodeReply::Upgrade(upgrade) => upgrade)
     }
 
     /// Raises the chain's feature level under a new `id`. This cannot be undone. Returns the height of the block that
     /// records it, or `None` if the chain had that level already.
     ///
     /// # Errors
-    /// `upgrade_required` unless every member responds and supports `level`; `old_clients` if older clients are
-    /// connected and `force` is not set; otherwise as any write.
-    pub async fn finalize(&self, id: &RequestId, level: u32, force: bool) -> Result<Option<u64>, ApiError> {
+    /// `upgrade_required` unless every member responds and supports `level`; otherwise as any write.
+    pub async fn finalize(&self, id: &RequestId, level: u32) -> Result<Option<u64>, ApiError> {
         let mut retry = self.retry();
-        let request = NodeRequest::Finalize { id: id.to_string(), level, force, timeout_ms: 0 };
+        let request = LeaderRequest::Finalize { id: id.to_string(), level }.into();
         match self.ask_until_settled(request, &mut retry).await {
             // The ledger refuses a level record only if another one came first.
             Ok(reply) => answer!(reply, NodeReply::Written(written) => {

@@ -1,6 +1,6 @@
 //! An account's balance, freeze and metadata, from one state of one node.
 
-use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, NodeRequest, codes};
+use raftbank_api::{AccountReply, ApiError, FailKind, NodeReply, StateQuery, codes};
 use raftbank_ledger::{Account, METADATA_PAIRS_MAX, Metadata, Operation, Request};
 use raftbank_query::annotated;
 
@@ -25,18 +25,10 @@ impl NodeClient {
     /// # Errors
     /// `unknown_account`. As [`Client::ask`](crate::Client::ask).
     pub async fn account_details(&self, account: &Account, local: bool) -> Result<AccountDetails, ApiError> {
-        let request = NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 };
+        let query = StateQuery::Account { account: account.to_string(), with_metadata: true };
         let AccountReply { balance, is_frozen, metadata } =
-            answer!(self.ask(request).await?, NodeReply::Account(account) => account)?;
+            answer!(self.local_if(local).read(query).await?, NodeReply::Account(account) => account)?;
         Ok(AccountDetails { balance: account_now(balance)?, is_frozen, metadata: Metadata::merged(metadata) })
-    }
-
-    /// An account's metadata at this node, which may be behind. Empty if the account does not exist.
-    ///
-    /// # Errors
-    /// As [`Client::ask`](crate::Client::ask).
-    pub async fn account_metadata(&self, account: &Account) -> Result<Metadata, ApiError> {
-        self.read_metadata(account, true).await
     }
 
     /// Refuses an annotation that is empty, or would add keys beyond the limit of pairs. The ledger cannot, because
@@ -50,7 +42,10 @@ impl NodeClient {
         if request.metadata.is_empty() {
             return refusal("an annotation needs at least one metadata pair".to_owned());
         }
-        let current = self.read_metadata(account, false).await?;
+        let current = match self.account_details(account, false).await {
+            Err(error) if error.code == codes::UNKNOWN_ACCOUNT => Metadata::default(),
+            details => details?.metadata,
+        };
         let is_new = |(key, value): (&str, &str)| !value.is_empty() && current.get(key).is_none();
         let pairs = annotated(&current, &request.metadata).iter().count();
         if pairs <= METADATA_PAIRS_MAX || !request.metadata.iter().any(is_new) {
@@ -65,13 +60,6 @@ impl NodeClient {
                 refusal(message)
             }
             recorded => recorded.map(drop),
-        }
-    }
-
-    async fn read_metadata(&self, account: &Account, local: bool) -> Result<Metadata, ApiError> {
-        match self.ask(NodeRequest::Account { account: account.to_string(), local, timeout_ms: 0 }).await {
-            Err(error) if error.code == codes::UNKNOWN_ACCOUNT => Ok(Metadata::default()),
-            reply => answer!(reply?, NodeReply::Account(account) => Metadata::merged(account.metadata)),
         }
     }
 }

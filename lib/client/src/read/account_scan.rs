@@ -2,23 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest, When};
+use raftbank_api::{ApiError, Listing, NodeReply, When};
 use raftbank_ledger::{Account, AccountState, Asset, Assets, Balance};
 
 use crate::NodeClient;
 use crate::read::accounts::account_rows;
 use crate::transport::unexpected;
-
-/// The state that [`NodeClient::scan_accounts`] reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ScanAt {
-    /// A state that includes every write acknowledged before the call.
-    Latest,
-    /// The node's own state, which may be stale.
-    Local,
-    /// The state at a past height, time or day.
-    Past(When),
-}
 
 /// A row of a trial balance.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,25 +24,20 @@ pub struct ScannedAccount {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Calls `each` with the rows of a trial balance in name order. Returns their height, and the sum of each asset.
+    /// Calls `each` with the rows of a trial balance in name order: now, or at a past point. Returns their height, and the sum of each asset.
     ///
     /// `each` must not wait for a slow reader: the rows hold up the connection, and the node drops one that stalls.
     /// `progress` receives `(done, total)`, as for [`NodeClient::accounts_at`].
     pub async fn scan_accounts(
         &self,
-        at: ScanAt,
+        at: Option<When>,
         mut progress: impl FnMut(u64, u64),
         mut each: impl FnMut(ScannedAccount),
     ) -> Result<(u64, BTreeMap<Asset, Balance>), ApiError> {
-        let (at, height_min) = match at {
-            ScanAt::Latest => (None, self.caught_up_height().await?),
-            ScanAt::Local => (None, 0),
-            ScanAt::Past(at) => (Some(at), 0),
-        };
-        let frozen = if at.is_none() { self.all_frozen(height_min).await? } else { BTreeSet::new() };
-        let assets = self.all_assets().await?;
-        let mut rows = RowBuilder::new(&assets, frozen);
-        let mut stream = self.stream(NodeRequest::AllAccounts { at, height_min }).await?;
+        let node = self.sharing_confirmation().await?;
+        let frozen = if at.is_none() { node.all_frozen().await? } else { BTreeSet::new() };
+        let mut rows = RowBuilder::new(&node.all_assets().await?, frozen);
+        let mut stream = node.read_stream(Listing::Accounts { at, only: None }).await?;
         let mut height = 0;
         let mut received = 0;
         loop {

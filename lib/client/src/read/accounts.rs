@@ -1,16 +1,18 @@
 //! Reads of accounts, assets and holds, decoded into the ledger's types.
 
+use std::collections::HashMap;
+
 use raftbank_api::{
-    ASSETS_ASKED_MAX, AccountsReply, ApiError, BalanceAfter, BalanceAtReply, BalanceReply, FailKind, HELD_ROWS_MAX,
-    HeldReply, HeldRow, MovedReply, MovementRow, NodeReply, NodeRequest, When,
+    ApiError, BalanceAfter, BalanceAtReply, BalanceReply, FactsQuery, FailKind, HeldReply, HeldRow, IdsReply,
+    IndexQuery, MovementRow, NodeReply, Query, StateQuery,
 };
 use raftbank_ledger::{
     Account, AccountState, Asset, Assets, Balance, Entry, Hash, NameError, OVERDRAFT_UNLIMITED, Pending, RequestId,
     Salt,
 };
 
-use crate::transport::{answer, damaged, unexpected};
-use crate::{Around, Moved, NodeClient, Stream};
+use crate::transport::{answer, damaged};
+use crate::{Moved, NodeClient};
 
 /// An account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,23 +81,8 @@ pub struct AccountProven {
     pub other: Option<(Hash, Hash)>,
     /// The sibling hashes from the account's position up to the root.
     pub siblings: Vec<Hash>,
-    /// The salt of a blinded leaf, from [`NodeClient::salted_balance_at`].
+    /// The salt of a blinded leaf.
     pub salt: Option<Salt>,
-}
-
-impl AccountProven {
-    fn of(
-        BalanceAtReply { state, height, other, siblings, .. }: BalanceAtReply,
-        salt: Option<Salt>,
-    ) -> Result<Self, ApiError> {
-        Ok(Self {
-            state: state.map(|state| account_state(&state)).transpose()?,
-            height,
-            other: other.map(|(key, value)| (Hash(key), Hash(value))),
-            siblings: siblings.into_iter().map(Hash).collect(),
-            salt,
-        })
-    }
 }
 
 /// All accounts, `world` included; the balances of each asset add up to 0.
@@ -120,25 +107,15 @@ pub struct Held {
     pub next: Option<(u64, String)>,
 }
 
-/// Requests of a span, one after the other.
-#[derive(Debug)]
-pub struct Movements<P> {
-    stream: Stream<NodeRequest>,
-    progress: P,
-    rows: std::vec::IntoIter<MovementRow>,
-    /// Set at the end of a window of history: the lines before it, and whether the span has more.
-    pub(crate) window: (u64, bool),
-}
-
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
     /// An account.
     pub async fn balance(&self, account: impl Into<String>, local: bool) -> Result<AccountNow, ApiError> {
-        let request = NodeRequest::Balance { account: account.into(), local, timeout_ms: 0 };
-        account_now(answer!(self.ask(request).await?, NodeReply::Balance(balance) => balance)?)
+        let query = StateQuery::Account { account: account.into(), with_metadata: false };
+        account_now(answer!(self.local_if(local).read(query).await?, NodeReply::Account(account) => account.balance)?)
     }
 
-    /// An account after a block, or after this node's last one, with its proof. For `progress` see
+    /// An account after a block, or after the newest, with its proof. For `progress` see
     /// [`NodeClient::accounts_at`].
     pub async fn balance_at(
         &self,
@@ -146,25 +123,21 @@ impl NodeClient {
         height: Option<u64>,
         progress: impl FnMut(u64, u64),
     ) -> Result<AccountProven, ApiError> {
-        let reply = self.last(NodeRequest::BalanceAt { account: account.into(), height }, progress).await?;
-        AccountProven::of(answer!(reply, NodeReply::BalanceAt(balance) => balance)?, None)
-    }
-
-    /// [`NodeClient::balance_at`] with the salt that a proof needs from feature level 3 on.
-    pub async fn salted_balance_at(
-        &self,
-        account: impl Into<String>,
-        height: u64,
-        progress: impl FnMut(u64, u64),
-    ) -> Result<AccountProven, ApiError> {
-        let reply = self.last(NodeRequest::SaltedBalanceAt { account: account.into(), height }, progress).await?;
-        let (balance, salt) = answer!(reply, NodeReply::SaltedBalanceAt { balance, salt } => (balance, salt))?;
-        AccountProven::of(balance, salt.map(Salt))
+        let reply = self.read_slowly(IndexQuery::BalanceProof { account: account.into(), height }, progress).await?;
+        let BalanceAtReply { state, height, other, siblings, salt, .. } =
+            answer!(reply, NodeReply::BalanceAt(balance) => *balance)?;
+        Ok(AccountProven {
+            state: state.map(|state| account_state(&state)).transpose()?,
+            height,
+            other: other.map(|(key, value)| (Hash(key), Hash(value))),
+            siblings: siblings.into_iter().map(Hash).collect(),
+            salt: salt.map(Salt),
+        })
     }
 
     /// Lists the open holds. `after` is the cursor of the previous page.
     pub async fn held(&self, account: Option<String>, after: Option<(u64, String)>) -> Result<Held, ApiError> {
-        held(self.ask(NodeRequest::Held { account, after }).await?)
+        held(self.read(StateQuery::OpenHolds { account, after }).await?)
     }
 
     /// Lists the holds that expired before they were captured or voided, in order of expiry, up to `until_ms`. `after`
@@ -174,26 +147,35 @@ impl NodeClient {
     /// Some may still be marked pending, because a burst of expiries is recorded over several blocks. They can no
     /// longer be captured.
     pub async fn expired(&self, after: (u64, String), until_ms: u64) -> Result<Held, ApiError> {
-        held(self.ask(NodeRequest::Expired { after, until_ms }).await?)
+        held(self.read(StateQuery::ExpiredHolds { after, until_ms }).await?)
     }
 
     /// The holds with these ids, in any status.
     pub async fn held_by_id(&self, ids: Vec<String>) -> Result<Held, ApiError> {
-        held(self.ask(NodeRequest::HeldById { ids }).await?)
+        let IdsReply { height, time_ms, rows } = self.ids(ids.clone()).await?;
+        let rows = ids.into_iter().zip(rows).filter_map(|(id, row)| Some(HeldRow { id, pending: row.hold? })).collect();
+        held(NodeReply::Held(HeldReply { height, time_ms, rows, next: None }))
     }
 
-    /// The ledger's assets, and the asset of each of these accounts; `None` for one that the node does not know.
+    /// What the state records under each of these ids.
+    pub(crate) async fn ids(&self, ids: Vec<String>) -> Result<IdsReply, ApiError> {
+        let count = ids.len();
+        answer!(self.read(StateQuery::Ids(ids)).await?, NodeReply::Ids(reply) if reply.rows.len() == count => reply)
+    }
+
+    /// The ledger's assets, and the asset of each of these accounts; `None` for one that does not exist.
     pub async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
         let mut assets = Assets::default();
         let mut of_accounts = Vec::with_capacity(accounts.len());
         // Without accounts, one request still fetches the assets.
-        let parts = accounts.chunks(ASSETS_ASKED_MAX).chain(accounts.is_empty().then_some(&[][..]));
+        let parts = accounts.chunks(FactsQuery::ACCOUNTS_MAX).chain(accounts.is_empty().then_some(&[][..]));
         for part in parts {
-            let accounts = part.iter().map(ToString::to_string).collect();
-            let reply = self.ask(NodeRequest::Assets { accounts }).await?;
-            let (encoded, codes) = answer!(reply, NodeReply::Assets { assets, of } => (assets, of))?;
-            assets = Assets::decode(&encoded).map_err(damaged)?;
-            of_accounts.extend(codes.into_iter().map(|code| assets.get(&code?)));
+            let query =
+                FactsQuery { accounts: part.iter().map(ToString::to_string).collect(), ..FactsQuery::default() };
+            let reply = answer!(self.read(Query::Facts(Box::new(query))).await?, NodeReply::Facts(reply) => reply)?;
+            assets = Assets::decode(&reply.assets).map_err(damaged)?;
+            let codes: HashMap<String, String> = reply.accounts.into_iter().collect();
+            of_accounts.extend(part.iter().map(|account| assets.get(codes.get(account.as_str())?)));
         }
         Ok((assets, of_accounts))
     }
@@ -203,68 +185,6 @@ impl NodeClient {
         let (assets, _) = self.assets(&[]).await?;
         Ok(assets)
     }
-
-    /// For each payment, the refunded amount in minor units (for a linked transfer, the number of legs) and the id of
-    /// the latest refund.
-    pub async fn returned(&self, ids: &[RequestId]) -> Result<Vec<Option<(u64, String)>>, ApiError> {
-        let mut found = Vec::with_capacity(ids.len());
-        for part in ids.chunks(HELD_ROWS_MAX) {
-            let ids = part.iter().map(|id| id.as_str().to_owned()).collect();
-            let reply = self.ask(NodeRequest::Returned { ids }).await?;
-            found.extend(answer!(reply, NodeReply::Returned { rows } if rows.len() == part.len() => rows)?);
-        }
-        Ok(found)
-    }
-
-    /// The requests of a span that name this account, or all that move money, in the order of the chain. For `progress`
-    /// see [`NodeClient::accounts_at`].
-    pub async fn movements<P: FnMut(u64, u64)>(
-        &self,
-        account: Option<&Account>,
-        (from, to): (Option<When>, Option<When>),
-        progress: P,
-    ) -> Result<Movements<P>, ApiError> {
-        let account = account.map(ToString::to_string);
-        self.rows(NodeRequest::Movements { account, from, to, after: None }, progress).await
-    }
-
-    /// The rows that a request streams.
-    pub(crate) async fn rows<P: FnMut(u64, u64)>(
-        &self,
-        request: NodeRequest,
-        progress: P,
-    ) -> Result<Movements<P>, ApiError> {
-        Ok(Movements {
-            stream: self.stream(request).await?,
-            progress,
-            rows: Vec::new().into_iter(),
-            window: (0, false),
-        })
-    }
-}
-
-impl<P: FnMut(u64, u64)> Movements<P> {
-    /// The next request; after the last one, what lies around the span.
-    ///
-    /// # Errors
-    /// As [`Stream::next`]; corruption if the node sends something else.
-    pub async fn next(&mut self) -> Result<Result<Moved, Around>, ApiError> {
-        loop {
-            if let Some(row) = self.rows.next() {
-                return moved(row).map(Ok);
-            }
-            match self.stream.next().await? {
-                NodeReply::Progress { done, total } => (self.progress)(done, total),
-                NodeReply::Movements { rows } => self.rows = rows.into_iter(),
-                NodeReply::Moved(moved) => return around(moved).map(Err),
-                NodeReply::History(end) => {
-                    self.window = (end.left_out, end.has_more);
-                    return around(end.moved).map(Err);
-                }
-                other => return Err(unexpected(&other)),
-            }
-        }
-    }
 }
 
 pub(crate) fn moved(MovementRow { height, index, time_ms, entry, hold }: MovementRow) -> Result<Moved, ApiError> {
@@ -272,10 +192,6 @@ pub(crate) fn moved(MovementRow { height, index, time_ms, entry, hold }: Movemen
     let entry = Entry::decode(&entry).map_err(damaged)?;
     let hold = hold.transpose().map_err(damaged)?;
     Ok(Moved { height, index, time_ms, entry, hold, related: Vec::new() })
-}
-
-fn around(MovedReply { from, to, before, after, state }: MovedReply) -> Result<Around, ApiError> {
-    Ok(Around { from, to, before, after, state: state.map(|state| account_state(&state)).transpose()? })
 }
 
 pub(crate) fn account_now(reply: BalanceReply) -> Result<AccountNow, ApiError> {
@@ -289,11 +205,6 @@ pub(crate) fn after(balances: Vec<BalanceAfter>) -> Result<Vec<AccountAfter>, Ap
         Ok(AccountAfter { name: name(&account)?, state: account_state(&state)?, held })
     };
     balances.into_iter().map(row).collect()
-}
-
-pub(crate) fn accounts(reply: NodeReply) -> Result<Accounts, ApiError> {
-    let AccountsReply { height, accounts } = answer!(reply, NodeReply::Accounts(all) => all)?;
-    Ok(Accounts { height, rows: account_rows(accounts)? })
 }
 
 pub(crate) fn account_rows(rows: Vec<(String, Vec<u8>)>) -> Result<Vec<(Account, AccountState)>, ApiError> {

@@ -6,7 +6,7 @@ use raftbank_api::{ApiError, FailKind, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 
 use crate::when::BY_COMMIT;
-use crate::{Accounts, NodeClient, Span};
+use crate::{NodeClient, Span};
 
 /// All accounts, and the sum of their balances for each asset, which is always 0.
 #[derive(Clone, Debug)]
@@ -21,25 +21,6 @@ pub struct TrialBalance {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Adds up all accounts.
-    pub async fn trial_balance(&self, accounts: Accounts) -> Result<TrialBalance, ApiError> {
-        let Accounts { height, mut rows } = accounts;
-        let assets = self.all_assets().await?;
-        let mut assets: Vec<Asset> = assets.iter().collect();
-        if assets.is_empty() {
-            assets.push(Asset::NONE);
-        }
-        for asset in &assets {
-            let world = Account::world(*asset);
-            if rows.iter().all(|(name, _)| *name != world) {
-                rows.push((world, AccountState::new(*asset, 0)));
-            }
-        }
-        let sum = |asset: &Asset| rows.iter().map(|(_, of)| if of.asset == *asset { of.balance } else { 0 }).sum();
-        let sums = assets.iter().map(|asset| (*asset, sum(asset))).collect();
-        Ok(TrialBalance { height, rows, sums })
-    }
-
     /// An account's past state, and the height that it was read at. For `progress` see [`NodeClient::accounts_at`].
     ///
     /// # Errors

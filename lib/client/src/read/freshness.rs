@@ -1,56 +1,35 @@
-//! Tells current answers from possibly stale ones, for the reads that a node serves even without a quorum.
+//! Asks the quorum how far the ledger has come.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use raftbank_api::{ApiError, Consistency, LeaderRequest, NodeReply, StateQuery};
+use tokio::time::timeout;
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest};
-use tokio::time::{Instant, sleep, timeout};
-
-use super::lookup::POLL_INTERVAL;
 use crate::transport::answer;
-use crate::{NodeClient, RequestDetails, boxed};
+use crate::{NodeClient, boxed};
 
-/// The result of [`NodeClient::try_catch_up`]. Only raftbank's own programs use it.
-#[doc(hidden)]
-#[derive(Clone, Debug)]
-pub struct ReadFreshness {
-    connections: Arc<AtomicU64>,
-    confirmed: Option<Confirmed>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Confirmed {
-    /// The number of the connection whose node has caught up.
-    connection: u64,
-    /// The height that the quorum had committed.
-    height: u64,
-}
-
-impl ReadFreshness {
-    /// Whether the reads since the catch-up may have missed a write. Ask after the last read, because a failover leads
-    /// to a node that has not been checked.
-    pub fn is_stale(&self) -> bool {
-        self.confirmed.is_none_or(|confirmed| confirmed.connection != self.connections.load(Ordering::Relaxed))
-    }
-
-    /// The committed height, if a quorum has confirmed it.
-    pub fn height(&self) -> Option<u64> {
-        self.confirmed.map(|confirmed| confirmed.height)
-    }
-
-    /// Whether details that were read without waiting for the catch-up are as new as it. `connection` is the
-    /// [`NodeClient::connection_number`] from before that read.
-    pub fn covers(&self, connection: u64, details: &RequestDetails) -> bool {
-        self.confirmed.is_some_and(|confirmed| confirmed.connection == connection && details.height >= confirmed.height)
-    }
-}
-
+#[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Like [`NodeClient::catch_up`], for a read that is useful even if it is stale. Gives up as soon as no node knows
-    /// a leader, or after a third of the timeout.
-    #[doc(hidden)]
+    /// The committed height, confirmed by a quorum. The node may not have applied that block yet.
+    pub async fn newest_height(&self) -> Result<u64, ApiError> {
+        let reply = self.ask(LeaderRequest::ReadIndex { account: None }).await?;
+        answer!(reply, NodeReply::ReadIndex(index) => index.height)
+    }
+
+    /// The node's height, once it has applied every write acknowledged before the call.
+    pub async fn caught_up_height(&self) -> Result<u64, ApiError> {
+        let reply = self.reading(Consistency::Linearizable).read(StateQuery::Height).await?;
+        answer!(reply, NodeReply::Height(height) => height)
+    }
+
+    /// Returns a clone whose reads include every write acknowledged before this call, without asking the quorum again.
+    /// It is for the several reads of one report or page.
+    pub async fn catch_up(&self) -> Result<Self, ApiError> {
+        Ok(self.reading(Consistency::AtLeast(self.caught_up_height().await?)))
+    }
+
+    /// Like [`NodeClient::catch_up`], for reads that are useful even if they are stale. Returns their consistency,
+    /// which is `Local` as soon as no node knows a leader, or after a third of the timeout.
     #[boxed(Sync)]
-    pub async fn try_catch_up(&self) -> ReadFreshness {
+    pub async fn try_catch_up(&self) -> Consistency {
         // This also learns the timeout of a slow cluster.
         let mut connection = self.current_connection().await;
         let leaderless = async {
@@ -62,41 +41,17 @@ impl NodeClient {
         let confirmed = tokio::select! {
             biased;
             () = leaderless => None,
-            result = timeout(self.timeout() / 3, self.caught_up_connection()) => result.ok().and_then(Result::ok),
+            result = timeout(self.timeout() / 3, self.caught_up_height()) => result.ok().and_then(Result::ok),
         };
-        ReadFreshness { connections: Arc::clone(&self.connections), confirmed }
+        confirmed.map_or(Consistency::Local, Consistency::AtLeast)
     }
 
-    /// Like [`NodeClient::catch_up`], for a caller that must know whether its reads then reached the same node.
-    #[doc(hidden)]
+    /// Fails if the node is forked or fenced. Such a node still serves whole blocks, which may be another ledger's.
     #[boxed(Sync)]
-    pub async fn confirm_freshness(&self) -> Result<ReadFreshness, ApiError> {
-        let begun = Instant::now();
-        let committed = self.newest_height().await?;
-        let confirmed = Some(Confirmed { connection: self.connection_number(), height: committed });
-        self.wait_for_height(committed, begun).await?;
-        Ok(ReadFreshness { connections: Arc::clone(&self.connections), confirmed })
-    }
-
-    /// A number that changes whenever later requests may reach another node.
-    #[doc(hidden)]
-    pub fn connection_number(&self) -> u64 {
-        self.connections.load(Ordering::Relaxed)
-    }
-
-    /// Waits until the node has every acknowledged write.
-    async fn caught_up_connection(&self) -> Result<Confirmed, ApiError> {
-        let committed = self.probe_height(false).await?;
-        loop {
-            let connection = self.connection_number();
-            if self.probe_height(true).await? >= committed {
-                return Ok(Confirmed { connection, height: committed });
-            }
-            sleep(POLL_INTERVAL).await;
+    pub async fn check_serving(&self) -> Result<(), ApiError> {
+        if self.current_connection().await.is_ok_and(|connection| connection.knows_leader()) {
+            return Ok(());
         }
-    }
-
-    async fn probe_height(&self, local: bool) -> Result<u64, ApiError> {
-        answer!(self.ask(NodeRequest::height_probe(local)).await?, NodeReply::Keys(keys) => keys.height)
+        self.reading(Consistency::Local).read(StateQuery::Ids(Vec::new())).await.map(drop)
     }
 }

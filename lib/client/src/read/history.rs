@@ -1,6 +1,6 @@
 //! A page of an account's history, in one round trip.
 
-use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, NodeRequest, When, codes};
+use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, Query, When, codes};
 use raftbank_ledger::{Account, Asset};
 use raftbank_query::{Posting, Report, wire};
 
@@ -38,7 +38,7 @@ impl NodeClient {
         loop {
             let limit = u32::try_from(rows - postings.len()).unwrap_or(u32::MAX);
             let query = HistoryQuery { account: account.to_string(), is_reverse, after: cursor, limit };
-            let reply = match self.ask(NodeRequest::HistoryPage { query, timeout_ms: 0 }).await {
+            let reply = match self.read(Query::History(query)).await {
                 // Only a report can split the rows of one request.
                 Err(error) if error.code == codes::REPLY_TOO_LONG => {
                     return self.history_from_reports(account, is_reverse, after, rows).await;
@@ -66,10 +66,10 @@ impl NodeClient {
         after: Option<(u64, u32)>,
         rows: usize,
     ) -> Result<HistoryPage, ApiError> {
-        self.catch_up().await?;
-        let asset = self.balance(account.as_str(), true).await?.state.asset;
+        let node = self.sharing_confirmation().await?;
+        let asset = node.balance(account.as_str(), false).await?.state.asset;
         if !is_reverse {
-            let (postings, next) = self.history(account, asset, after, rows).await?;
+            let (postings, next) = node.history(account, after, rows).await?;
             return Ok(HistoryPage { asset, postings, next });
         }
         let position = |posting: &Posting| (posting.height, posting.index);
@@ -78,7 +78,7 @@ impl NodeClient {
         let mut window = rows.saturating_add(8).saturating_mul(2);
         loop {
             let Report { mut postings, left_out, .. } =
-                self.newest_postings(account.clone(), span, window, |_, _| {}).await?;
+                node.newest_postings(account.clone(), span, window, |_, _| {}).await?;
             postings.retain(|posting| after.is_none_or(|after| position(posting) < after));
             postings.reverse();
             let last = postings.get(rows - 1).map(position);

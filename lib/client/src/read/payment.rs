@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest, PaymentQuery};
+use raftbank_api::{ApiError, IndexQuery, NodeReply, PaymentQuery, PaymentScope};
 use raftbank_ledger::{Pending, RequestId, Returned};
 
 use super::search::unless_progress;
@@ -37,25 +37,15 @@ pub struct PaymentDetails {
 }
 
 impl NodeClient {
-    /// Reads a request with its holds, captures and refunds, at this node. Unless
+    /// Reads a request with its holds, captures and refunds. Unless
     /// `patterns` is empty, it follows only what concerns those accounts: each is a name, or a prefix and `*`.
     ///
     /// # Errors
     /// `unknown_request`. As [`Client::ask`](crate::Client::ask).
     #[boxed(Sync)]
     pub async fn payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
-        self.current(|| self.local_payment(id, patterns)).await
-    }
-
-    /// Like [`NodeClient::payment`], but it needs no quorum, and so may miss a recent request.
-    #[doc(hidden)]
-    #[boxed(Sync)]
-    pub async fn local_payment(&self, id: &RequestId, patterns: &[String]) -> Result<PaymentDetails, ApiError> {
-        let mut query = PaymentQuery::default();
-        query.id = id.to_string();
-        query.with_related = true;
-        query.patterns = patterns.to_vec();
-        let responses = self.start(NodeRequest::Payment(Box::new(query))).await?;
+        let query = PaymentQuery { id: id.to_string(), scope: PaymentScope::Related, patterns: patterns.to_vec() };
+        let responses = self.read_stream(IndexQuery::Payment(Box::new(query))).await?;
         let (mut related, last) = Self::read_rows(responses, unless_progress).await?;
         let reply = answer!(last, NodeReply::Payment(reply) => *reply)?;
         let details = RequestDetails::decode(id, reply.details)?;

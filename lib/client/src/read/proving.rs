@@ -1,5 +1,6 @@
 //! Assembles proofs from a node's responses. The node is not trusted: each proof is checked before it is returned.
 
+use raftbank_api::Consistency;
 use std::borrow::Cow;
 
 use raftbank_api::{ApiError, FailKind, MemberPart, StatusReply};
@@ -126,10 +127,9 @@ impl NodeClient {
         };
         let height = height.unwrap_or(checkpoint.head.size - 1);
         let header = self.block_prefix(height).await?.header;
-        let AccountProven { state, other, siblings, salt, .. } = match header.blinding_hash {
-            Some(_) => self.salted_balance_at(account.as_str(), height, progress).await?,
-            None => self.balance_at(account.as_str(), Some(height), progress).await?,
-        };
+        let node = self.reading(Consistency::AtLeast(height));
+        let AccountProven { state, other, siblings, salt, .. } =
+            node.balance_at(account.as_str(), Some(height), progress).await?;
         let log = self.anchor(height, Some(checkpoint)).await?;
         let proof = BalanceProof { account, state, header, salt, other, siblings, log };
         proof.check(None).map_err(|error| invalid_proof(&error))?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, FailKind, UPGRADE_REQUIRED};
+use raftbank_api::{ApiError, Consistency, FailKind, UPGRADE_REQUIRED};
 use raftbank_ledger::{
     Account, Block, Entry, LEVEL_MOVEMENTS, MovementLeaf, MovementPaths, MovementTree, Operation, Outcome, Pending,
     RequestId,
@@ -89,7 +89,7 @@ impl NodeClient {
     /// The holds that the single captures and voids among these entries of a block have ended.
     async fn ended_holds(&self, entries: &[Entry], height: u64) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
         let ids: Vec<_> = entries.iter().filter_map(ended_by_single_verb).map(ToString::to_string).collect();
-        let holds = self.holds_at_least_at(&ids, height).await?;
+        let holds = self.reading(Consistency::AtLeast(height)).holds_with_ids(&ids).await?;
         if holds.len() < ids.len() {
             return Err(invalid_proof(&ProofError::NotProven(format!("a hold of block {height} is missing"))));
         }

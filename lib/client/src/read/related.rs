@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, Consistency, HELD_ROWS_MAX, IndexQuery, NodeReply};
 use raftbank_ledger::{Entry, Header, Outcome, Pending, RelatedHold, RequestId};
 
 use crate::transport::answer;
@@ -29,20 +29,21 @@ impl NodeClient {
 
     /// Fills in [`Moved::related`], as [`raftbank_query::related_holds`] does in a node.
     pub async fn resolve_holds(&self, rows: &mut [Moved]) -> Result<(), ApiError> {
+        // A node below the rows' height might show a hold before it ended.
+        let node = self.reading(Consistency::AtLeast(rows.iter().map(|row| row.height).max().unwrap_or(0)));
         let ids = rows.iter().flat_map(|row| row.entry.related_holds()).cloned().collect();
-        let placed = self.read_entries(ids, |id, entry, time_ms| RelatedHold::placed_by(entry, id, time_ms)).await?;
+        let placed = node.read_entries(ids, |id, entry, time_ms| RelatedHold::placed_by(entry, id, time_ms)).await?;
 
         let refunded: BTreeSet<_> = rows.iter().flat_map(|row| row.entry.refunded_holds()).cloned().collect();
         let ids = rows.iter().filter_map(|row| ended_by_single_verb(&row.entry)).chain(&refunded);
         let ids = Vec::from_iter(ids.map(ToString::to_string).collect::<BTreeSet<_>>());
-        let height_min = rows.iter().map(|row| row.height).max().unwrap_or(0);
-        let current = self.holds_at_least_at(&ids, height_min).await?;
+        let current = node.holds_with_ids(&ids).await?;
 
         let only_capture = |id: &RequestId| {
             current.get(id).filter(|hold| hold.posted > 0 && hold.partial == 0).and_then(|hold| hold.ended_by.as_ref())
         };
         let ids = refunded.iter().filter_map(only_capture).cloned().collect();
-        let captures = self.read_entries(ids, |_, entry, _| Some(entry.request.metadata.clone())).await?;
+        let captures = node.read_entries(ids, |_, entry, _| Some(entry.request.metadata.clone())).await?;
 
         for row in rows {
             // A refused request may name a hold that was placed or captured only later.
@@ -68,43 +69,17 @@ impl NodeClient {
         Ok(())
     }
 
-    /// The committed transactions that adjusted a hold or captured a part of it, newest first, with their holds.
-    /// Returns at most `limit`, and at most [`HELD_ROWS_MAX`]. `before` is the height and index of the previous page's
-    /// last row.
-    pub async fn hold_steps(
-        &self,
-        hold: &RequestId,
-        before: Option<(u64, u32)>,
-        limit: usize,
-    ) -> Result<Vec<Moved>, ApiError> {
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-        let mut stream = self.rows(NodeRequest::HoldSteps { hold: hold.to_string(), before, limit }, |_, _| {}).await?;
-        let mut rows = Vec::new();
-        while let Ok(row) = stream.next().await? {
-            rows.push(row);
-        }
-        self.resolve_holds(&mut rows).await?;
-        Ok(rows)
-    }
-
     /// The holds with these ids as they were placed, with their memos and metadata. Other ids are left out.
     pub async fn placed_holds(&self, ids: BTreeSet<RequestId>) -> Result<BTreeMap<RequestId, RelatedHold>, ApiError> {
         let placed = self.read_entries(ids, |id, entry, time_ms| RelatedHold::placed_by(entry, id, time_ms)).await?;
         Ok(placed.into_iter().map(|(id, (_, hold))| (id, hold)).collect())
     }
 
-    /// The holds with these ids. A node below `height_min` might show them before they ended.
     #[boxed(Sync)]
-    pub(super) async fn holds_at_least_at(
-        &self,
-        ids: &[String],
-        height_min: u64,
-    ) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
+    pub(super) async fn holds_with_ids(&self, ids: &[String]) -> Result<BTreeMap<RequestId, Pending>, ApiError> {
         let mut holds = BTreeMap::new();
         for part in ids.chunks(HELD_ROWS_MAX) {
-            let found = self.held_by_id(part.to_vec()).await?;
-            ApiError::unless_reached(found.height, height_min)?;
-            holds.extend(found.rows);
+            holds.extend(self.held_by_id(part.to_vec()).await?.rows);
         }
         Ok(holds)
     }
@@ -117,9 +92,8 @@ impl NodeClient {
     ) -> Result<BTreeMap<RequestId, (Position, T)>, ApiError> {
         let mut values = BTreeMap::new();
         while !ids.is_empty() {
-            let request =
-                NodeRequest::Entries { ids: ids.iter().take(HELD_ROWS_MAX).map(ToString::to_string).collect() };
-            let reply = answer!(self.ask(request).await?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
+            let query = IndexQuery::Entries(ids.iter().take(HELD_ROWS_MAX).map(ToString::to_string).collect());
+            let reply = answer!(self.read(query).await?, NodeReply::Entries(reply) if reply.done > 0 => reply)?;
             let mut asked: BTreeSet<_> = (0..reply.done).map_while(|_| ids.pop_first()).collect();
             for row in &reply.rows {
                 let Found { block, index, entry } = Found::decode(row)?;

@@ -3,15 +3,13 @@
 use std::collections::HashMap;
 
 use raftbank_api::{
-    ApiError, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, TaggedSearch,
+    ApiError, IndexQuery, LineSearch, NodeReply, NodeRequest, RelatedHoldRow, SearchEnd, SearchQuery, TaggedSearch,
 };
 use raftbank_ledger::{Metadata, Pending, RelatedHold};
 
-use crate::boxed;
 use crate::read::accounts::moved;
-use crate::read::responses::Responses;
 use crate::transport::{answer, damaged};
-use crate::{Moved, NodeClient, request_id};
+use crate::{Moved, NodeClient, Stream, boxed, request_id};
 
 /// One page of a search.
 #[derive(Clone, Debug)]
@@ -24,36 +22,31 @@ pub struct SearchPage {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// One page of a search at this node, which may be behind. A page can be empty and still have a `next`.
+    /// One page of a search. A page can be empty and still have a `next`.
     /// Captures, voids and refunds also match the metadata of their hold or payment.
     pub async fn search(&self, query: SearchQuery) -> Result<SearchPage, ApiError> {
-        self.search_lines(query.into()).await
+        self.search_tagged(LineSearch::from(query).into()).await
     }
 
-    /// [`NodeClient::search`], narrowed by kind, asset, amount and outcome.
-    pub async fn search_lines(&self, search: LineSearch) -> Result<SearchPage, ApiError> {
-        self.search_tagged(search.into()).await
-    }
-
-    /// [`NodeClient::search_lines`], with requests that the node may skip. The caller must still test each
+    /// [`NodeClient::search`], narrowed by kind, asset, amount and outcome, and with requests that the node may skip. The caller must still test each
     /// row.
     #[boxed(Sync)]
     pub async fn search_tagged(&self, tagged: TaggedSearch) -> Result<SearchPage, ApiError> {
         tagged.search.query.amount.as_deref().map_or(Ok(()), crate::money::check)?;
-        let responses = self.start(NodeRequest::SearchTagged(Box::new(tagged))).await?;
+        let responses = self.read_stream(IndexQuery::Search(Box::new(tagged))).await?;
         let (rows, last) = Self::read_rows(responses, unless_progress).await?;
         Ok(SearchPage { rows, end: answer!(last, NodeReply::Searched(end) => end)? })
     }
 
     /// Collects the requests of a stream with their holds. Any other message goes to `on_other`, which returns the last.
     pub(crate) async fn read_rows(
-        (mut reply, mut stream): Responses,
+        mut stream: Stream<NodeRequest>,
         mut on_other: impl FnMut(NodeReply) -> Option<NodeReply>,
     ) -> Result<(Vec<Moved>, NodeReply), ApiError> {
         let mut rows = Vec::new();
         let mut holds: HashMap<(u64, u32), Vec<RelatedHold>> = HashMap::new();
         loop {
-            match reply {
+            match stream.next().await? {
                 NodeReply::Movements { rows: more } => {
                     rows.extend(more.into_iter().map(moved).collect::<Result<Vec<_>, _>>()?);
                 }
@@ -71,7 +64,6 @@ impl NodeClient {
                     }
                 }
             }
-            reply = stream.next().await?;
         }
     }
 }

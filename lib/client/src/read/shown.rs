@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, DetailsReply, HELD_ROWS_MAX, HoldDetails, NodeReply, NodeRequest, PaymentQuery};
+use raftbank_api::{
+    ApiError, Consistency, DetailsReply, HELD_ROWS_MAX, HoldDetails, IndexQuery, NodeReply, PaymentQuery, PaymentScope,
+};
 use raftbank_ledger::{Pending, RequestId};
 use raftbank_query::summary::Progress;
 use raftbank_query::{RefundablePart, refundable_parts, refunded_amount};
@@ -27,7 +29,7 @@ pub struct Shown {
     pub refundable: Vec<RefundablePart>,
 }
 
-/// A request with the state of its holds and refunds, for [`NodeClient::show_details`].
+/// A request with the state of its holds and refunds, for [`NodeClient::show_with_progress`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RequestDetails {
@@ -36,7 +38,7 @@ pub struct RequestDetails {
     /// The id under which it was found.
     pub(crate) id: RequestId,
     /// The node had applied at least this block.
-    pub(crate) height: u64,
+    pub height: u64,
     pub(crate) holds: BTreeMap<RequestId, Pending>,
     pub(crate) totals: BTreeMap<RequestId, raftbank_ledger::Returned>,
     pub(crate) hold: Option<HoldDetails>,
@@ -97,35 +99,21 @@ pub struct Returned {
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
     /// A request with its whole block, its hold and its refunds. `progress` receives the node's progress reports.
-    /// [`NodeClient::details`] and [`NodeClient::show_details`] do without the block.
+    /// [`NodeClient::details`] and [`NodeClient::show_with_progress`] do without the block.
     pub async fn show(&self, id: &RequestId, progress: impl FnMut(u64, u64)) -> Result<Shown, ApiError> {
-        let shown = self.show_details(self.details(id).await?, progress).await?;
+        let shown = self.show_with_progress(self.details(id).await?, progress).await?.0;
         Ok(Shown { found: self.with_block(shown.found).await?, ..shown })
     }
 
     /// Like [`NodeClient::look_up_entry`], with the request's holds and refund totals in the same round trip.
     pub async fn details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
-        self.current(|| self.local_details(id)).await
+        let query = PaymentQuery { id: id.to_string(), ..PaymentQuery::default() };
+        let reply = self.read(IndexQuery::Payment(Box::new(query))).await?;
+        RequestDetails::decode(id, answer!(reply, NodeReply::Payment(reply) => reply.details)?)
     }
 
-    /// Like [`NodeClient::details`], but it needs no quorum, and so may miss a recent request.
-    #[doc(hidden)]
-    pub async fn local_details(&self, id: &RequestId) -> Result<RequestDetails, ApiError> {
-        let reply = self.ask(NodeRequest::Details { id: id.to_string() }).await?;
-        RequestDetails::decode(id, answer!(reply, NodeReply::Details(reply) => *reply)?)
-    }
-
-    /// Adds the lists of a request's refunds and of its hold's steps. It reads nothing if there are none.
-    pub async fn show_details(
-        &self,
-        details: RequestDetails,
-        progress: impl FnMut(u64, u64),
-    ) -> Result<Shown, ApiError> {
-        Ok(self.show_with_progress(details, progress).await?.0)
-    }
-
-    /// Like [`NodeClient::show_details`], with what a payment's summary needs from the same state. Not promised.
-    #[doc(hidden)]
+    /// Adds the lists of a request's refunds and of its hold's steps, and reads nothing if there are none. Also returns
+    /// what a payment's summary needs from the same state.
     pub async fn show_with_progress(
         &self,
         details: RequestDetails,
@@ -137,9 +125,9 @@ impl NodeClient {
         if !has_steps && !has_refunds {
             return Ok((details.into_shown(&[], Vec::new())?, since));
         }
-        let mut query = PaymentQuery::default();
-        query.id = details.id.to_string();
-        let responses = self.start(NodeRequest::Payment(Box::new(query))).await?;
+        let query = PaymentQuery { id: details.id.to_string(), scope: PaymentScope::Lists, patterns: Vec::new() };
+        let node = self.reading(Consistency::AtLeast(details.height));
+        let responses = node.read_stream(IndexQuery::Payment(Box::new(query))).await?;
         let mut refunds = Vec::new();
         let on_other = |reply| match reply {
             NodeReply::Progress { done, total } => {
@@ -163,10 +151,10 @@ impl NodeClient {
     pub async fn refund_totals(&self, ids: &[RequestId]) -> Result<Vec<Option<raftbank_ledger::Returned>>, ApiError> {
         let mut found = Vec::with_capacity(ids.len());
         for part in ids.chunks(HELD_ROWS_MAX) {
-            let reply =
-                self.ask(NodeRequest::RefundTotals { ids: part.iter().map(ToString::to_string).collect() }).await?;
-            for row in answer!(reply, NodeReply::RefundTotals { rows } if rows.len() == part.len() => rows)? {
-                found.push(row.map(|bytes| raftbank_ledger::Returned::decode(&bytes)).transpose().map_err(damaged)?);
+            for row in self.ids(part.iter().map(ToString::to_string).collect()).await?.rows {
+                found.push(
+                    row.refunded.map(|bytes| raftbank_ledger::Returned::decode(&bytes)).transpose().map_err(damaged)?,
+                );
             }
         }
         Ok(found)

@@ -1,7 +1,7 @@
 //! Sums of the balances under a prefix: read, or attested in the chain.
 
-use raftbank_api::{AccountQuery, ApiError, FailKind, NodeReply, NodeRequest, When, Written, codes};
-use raftbank_ledger::{Account, Attestation, Day, Entry, Operation, Totals};
+use raftbank_api::{AccountQuery, ApiError, Listing, NodeReply, When, codes};
+use raftbank_ledger::{Account, Attestation, Day, Operation, Totals};
 
 use crate::input::names::usage_error;
 use crate::transport::{answer, damaged};
@@ -46,28 +46,14 @@ pub fn attest(prefix: &str) -> Result<Operation, ApiError> {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// The totals under a prefix, summed by the node: now or at a past point. They include every write acknowledged
-    /// before the call. For `progress` see [`NodeClient::accounts_at`].
+    /// The totals under a prefix, summed by the node: now or at a past point. For `progress` see [`NodeClient::accounts_at`].
     pub async fn totals(
         &self,
         prefix: &ReportPrefix,
         at: Option<When>,
         progress: impl FnMut(u64, u64),
     ) -> Result<TotalsAt, ApiError> {
-        let height_min = self.caught_up_height().await?;
-        self.local_totals(prefix, at, height_min, progress).await
-    }
-
-    /// The same without asking the quorum. The node must have applied block `height_min`.
-    pub async fn local_totals(
-        &self,
-        prefix: &ReportPrefix,
-        at: Option<When>,
-        height_min: u64,
-        progress: impl FnMut(u64, u64),
-    ) -> Result<TotalsAt, ApiError> {
-        let request = NodeRequest::Totals { prefix: prefix.to_string(), at, height_min };
-        let reply = self.last(request, progress).await?;
+        let reply = self.read_slowly(Listing::Totals { prefix: prefix.to_string(), at }, progress).await?;
         let (height, totals) = answer!(reply, NodeReply::Totals { height, totals } => (height, totals))?;
         let date = if let Some(When::Day(number)) = at { Day::of_number(number) } else { None };
         Ok(TotalsAt { height, date, totals: Totals::decode(&totals).map_err(damaged)? })
@@ -110,17 +96,5 @@ impl NodeClient {
             }
         }
         Ok(None)
-    }
-
-    /// The entry of a committed attestation. Its totals are what the caller asked for, so a failure to read them counts
-    /// as an unknown outcome: a retry with the same id returns them.
-    pub async fn attested(&self, written: &Written) -> Result<Entry, ApiError> {
-        self.recorded(written).await.map_err(|error| {
-            let message = format!(
-                "the attestation is in block {}, but its totals could not be read ({}); retry with the same id",
-                written.height, error.message
-            );
-            ApiError::new(FailKind::Unknown, "outcome_unknown", message)
-        })
     }
 }

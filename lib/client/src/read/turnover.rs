@@ -1,7 +1,7 @@
 //! The turnover of the accounts under a prefix: money in and out in a span of value dates.
 
 use raftbank_api::{
-    ApiError, NodeReply, NodeRequest, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverSums, When, codes,
+    ApiError, Listing, NodeReply, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery, TurnoverSums, When, codes,
 };
 use raftbank_ledger::{Asset, Balance, Day};
 use raftbank_query::wire;
@@ -99,7 +99,7 @@ impl NodeClient {
         query.group = report.group;
         query.limit = u32::try_from(limit).unwrap_or(TURNOVER_ROWS_MAX);
         (query.height, query.after) = after.map(|cursor| parse_cursor(cursor, report.group)).transpose()?.unzip();
-        let reply = match self.last(NodeRequest::Turnover(Box::new(query)), progress).await {
+        let reply = match self.read_slowly(Listing::Turnover(Box::new(query)), progress).await {
             // Anyone can forge a cursor, so the message leaves out the node's height.
             Err(error) if error.code == codes::LAGGING => {
                 let message = "this node is behind: it has not reached the block of the report's first page".to_owned();

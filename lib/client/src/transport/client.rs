@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raftbank_api::causes::NO_RELAY;
 use raftbank_api::settings::SETTING_EXISTS;
-use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
+use raftbank_api::{ApiError, Consistency, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
@@ -34,8 +34,6 @@ const SUGGESTED_TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 #[derive(Clone, Debug)]
 pub struct Client<Q: Question> {
     endpoints: Arc<Mutex<Endpoints<Q>>>,
-    /// How many connections `endpoints` has opened. If it changes between two requests, their daemons may differ.
-    pub(crate) connections: Arc<AtomicU64>,
     pin: Option<Arc<ClusterPin>>,
     /// The number of sockets.
     daemons: usize,
@@ -51,6 +49,8 @@ pub struct Client<Q: Question> {
     author: Option<Arc<str>>,
     /// The key of a setting whose existence stops its writes.
     unless: Option<Arc<[u8]>>,
+    /// Which writes its reads include.
+    pub(crate) consistency: Consistency,
     pub(crate) trees: Arc<BlockTrees>,
 }
 
@@ -83,7 +83,6 @@ impl<Q: Question> Client<Q> {
         let pin = Some(Arc::new(ClusterPin::new(sockets.clone())));
         Self {
             endpoints: Endpoints::shared(sockets),
-            connections: Arc::default(),
             pin,
             daemons,
             seeks_leader: daemons > 1,
@@ -93,6 +92,7 @@ impl<Q: Question> Client<Q> {
             outage_max: None,
             author: None,
             unless: None,
+            consistency: Consistency::Linearizable,
             trees: Arc::default(),
         }
     }
@@ -152,12 +152,23 @@ impl<Q: Question> Client<Q> {
         Self { author: Some(author.into()), ..self.clone() }
     }
 
-    /// Returns a clone whose [`execute_with_effects`](crate::NodeClient::execute_with_effects) and
-    /// [`execute_many`](crate::NodeClient::execute_many) fail with `setting_exists` once the setting with this key
-    /// exists. The leader decides, so this also holds at a node that lags.
+    /// Returns a clone whose writes fail with `setting_exists` once the setting with this key exists. The leader decides,
+    /// so this also holds at a node that lags.
     #[must_use]
     pub fn unless(self, setting: &[u8]) -> Self {
         Self { unless: Some(setting.into()), ..self }
+    }
+
+    /// Returns a clone whose reads have this consistency. By default they are linearizable.
+    #[must_use]
+    pub fn reading(&self, consistency: Consistency) -> Self {
+        Self { consistency, ..self.clone() }
+    }
+
+    /// Returns a clone whose reads need no quorum, and may therefore be stale.
+    #[must_use]
+    pub fn local(&self) -> Self {
+        self.reading(self.consistency.without_quorum())
     }
 
     /// The timeout of a request.
@@ -224,15 +235,10 @@ impl<Q: Question> Client<Q> {
         let Ok(mut endpoints) = timeout_at(deadline, self.endpoints.lock()).await else {
             return Err(ClientError::NotSent(format!("no response within {limit:?}")));
         };
-        let was_open = endpoints.open();
         let connection = endpoints.connect(self.pin.as_deref(), deadline).await?;
-        if !was_open.is_some_and(|open| open.is_same(&connection)) {
-            self.connections.fetch_add(1, Ordering::Relaxed);
-        }
         if !self.is_suitable(&connection)
             && let Some(other) = endpoints.seek_leader(self.pin.as_deref(), deadline).await
         {
-            self.connections.fetch_add(1, Ordering::Relaxed);
             return Ok(other);
         }
         Ok(connection)
@@ -276,8 +282,13 @@ impl<Q: Question> Client<Q> {
     ///
     /// # Errors
     /// The daemon reports an error, is unreachable, or does not respond in time.
-    pub async fn ask(&self, request: Q) -> Result<Q::Reply, ApiError> {
-        self.ask_until_settled(request, &mut self.retry()).await
+    pub async fn ask(&self, request: impl Into<Q>) -> Result<Q::Reply, ApiError> {
+        self.ask_until_settled(request.into(), &mut self.retry()).await
+    }
+
+    /// Whether a request that fails at one daemon has anywhere else to go, or waits for that daemon's return.
+    pub(crate) fn can_retry(&self) -> bool {
+        self.daemons > 1 || self.patient
     }
 
     pub(crate) fn retry(&self) -> Retry {
@@ -288,8 +299,9 @@ impl<Q: Question> Client<Q> {
     #[boxed(Sync)]
     #[inline(never)]
     pub(crate) async fn ask_until_settled(&self, mut request: Q, retry: &mut Retry) -> Result<Q::Reply, ApiError> {
-        if let Some(author) = &self.author {
-            request.set_author(author);
+        if let Some(write) = request.as_write() {
+            write.by = self.author.as_deref().unwrap_or_default().to_owned();
+            write.unless = self.unless.as_deref().map(<[u8]>::to_vec);
         }
         let begun = Instant::now();
         let mut has_connected = false;
@@ -315,9 +327,6 @@ impl<Q: Question> Client<Q> {
                 }
             };
             has_connected = true;
-            if let Some(setting) = &self.unless {
-                request = request.unless(setting, connection.level());
-            }
             match self.attempt(&connection, &mut request, begun).await {
                 Attempt::Replied(reply) => {
                     if retry.heard(Heard::of(&reply)) == Next::Done {
@@ -421,14 +430,15 @@ impl<Q: Question> Client<Q> {
     ///
     /// # Errors
     /// No daemon is reachable.
-    pub async fn stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {
-        self.open_stream(request).await
+    pub async fn stream(&self, request: impl Into<Q>) -> Result<Stream<Q>, ApiError> {
+        self.open_stream(request.into()).await
     }
 
     #[boxed(Sync)]
     #[inline(never)]
-    async fn open_stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {
+    async fn open_stream(&self, mut request: Q) -> Result<Stream<Q>, ApiError> {
         let connection = self.current_connection().await?;
+        request.set_timeout_ms(Retry::timeout_ms(u64::try_from(self.timeout().as_millis()).unwrap_or(u64::MAX)));
         let responses = connection.stream(&request).await;
         Ok(Stream { responses, limit: self.timeout(), _connection: connection })
     }

@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use raftbank_api::{ApiError, FailKind, KeysReply, NodeReply, NodeRequest, STOPPING, WriteOutcome, Written};
+use raftbank_api::{
+    ApiError, Command, Consistency, FailKind, KeysReply, LeaderRequest, NodeReply, NodeRequest, ReadIndexReply,
+    STOPPING, WriteOutcome, Written,
+};
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
@@ -59,9 +62,13 @@ async fn write_in_flight_moves_only_once_another_node_has_reached_a_quorum() {
     let _stranded = nodes[0].next().await;
     nodes[0].knows_leader.send_replace(false);
     let no_quorum = ApiError::new(FailKind::NotExecuted, "timeout", "").into();
-    for reply in [no_quorum, NodeReply::Keys(KeysReply { height: 1, keys: Vec::new(), next: None })] {
+    for reply in [no_quorum, NodeReply::ReadIndex(ReadIndexReply { height: 1, pending: 0 })] {
         let probe = nodes[1].next().await;
-        assert!(matches!(probe.request, NodeRequest::Keys { local: false, .. }), "{:?}", probe.request);
+        assert!(
+            matches!(probe.request.command, Command::Leader(LeaderRequest::ReadIndex { .. })),
+            "{:?}",
+            probe.request
+        );
         probe.responder.finish(&reply);
     }
     nodes[1].next().await.responder.finish(&NodeReply::Written(COMMITTED));
@@ -79,7 +86,11 @@ async fn pass_half_a_share() {
 async fn slow_write_stays_with_a_node_that_confirms_its_quorum() {
     let (_dir, mut nodes, write) = write_among(&[true, true]).await;
     let slow = nodes[0].next().await;
-    assert!(matches!(slow.request, NodeRequest::Write { timeout_ms: 3_000_000.., .. }), "{:?}", slow.request);
+    assert!(
+        matches!(slow.request, NodeRequest { command: Command::Write(_), timeout_ms: 3_000_000.. }),
+        "{:?}",
+        slow.request
+    );
     pass_half_a_share().await;
     nodes[0].next().await.responder.finish(&NodeReply::Keys(KeysReply { height: 1, keys: Vec::new(), next: None }));
     slow.responder.finish(&NodeReply::Written(COMMITTED));
@@ -116,20 +127,18 @@ async fn write_that_no_node_has_executed_is_not_resent_at_the_last_moment() {
 }
 
 #[tokio::test]
-async fn read_that_fails_over_after_the_catch_up_is_stale() {
+async fn read_that_fails_over_after_the_catch_up_still_names_the_confirmed_height() {
     let (_dir, mut nodes, client) = client_among(&[true, true]).await;
-    let confirm = async {
-        for _ in 0..2 {
-            let height = NodeReply::Keys(KeysReply { height: 1, keys: Vec::new(), next: None });
-            nodes[0].next().await.responder.finish(&height);
-        }
-    };
-    let (freshness, ()) = tokio::join!(client.try_catch_up(), confirm);
-    assert!(!freshness.is_stale());
+    let confirm = async { nodes[0].next().await.responder.finish(&NodeReply::Height(7)) };
+    let (consistency, _) = tokio::join!(client.try_catch_up(), confirm);
+    let client = client.reading(consistency);
     let fail_over = async {
         nodes[0].next().await.responder.finish(&ApiError::new(FailKind::NotExecuted, STOPPING, "").into());
-        nodes[1].next().await.responder.finish(&NodeReply::Found { height: 0, index: 0 });
+        let read = nodes[1].next().await;
+        read.responder.finish(&NodeReply::Keys(KeysReply { height: 7, keys: Vec::new(), next: None }));
+        read.request.command
     };
-    assert_eq!(tokio::join!(client.find("x"), fail_over).0, Ok((0, 0)));
-    assert!(freshness.is_stale());
+    let (keys, command) = tokio::join!(client.keys("k", None, false), fail_over);
+    assert_eq!(keys.unwrap().height, 7);
+    assert!(matches!(command, Command::Read(_, Consistency::AtLeast(7))), "{command:?}");
 }

@@ -42,7 +42,7 @@ impl ClusterPin {
         connection: &Connection<Q>,
         limit: Duration,
     ) -> Result<(), ClientError> {
-        let Some(cluster) = connection.cluster(limit / 2).await? else { return Ok(()) };
+        let Some(cluster) = connection.cluster() else { return Ok(()) };
         if self.cluster.get().is_none()
             && let Some((other, its)) = self.dissenter::<Q>(socket, cluster, SURVEY_LIMIT.min(limit / 4)).await
         {
@@ -78,7 +78,7 @@ impl ClusterPin {
         let mut probes = JoinSet::new();
         for socket in self.sockets.iter().filter(|socket| *socket != known).cloned() {
             probes.spawn(async move {
-                let its = Connection::<Q>::connect(&socket, limit).await.ok()?.cluster(limit).await.ok()??;
+                let its = Connection::<Q>::connect(&socket, limit).await.ok()?.cluster()?;
                 (its != cluster).then_some((socket, its))
             });
         }

@@ -1,7 +1,7 @@
 //! The retry policy, without I/O. A write is resent under the same id, so it executes at most once. Its final error
 //! depends on whether any attempt reached a daemon that did not report its outcome.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, Reply};
+use raftbank_api::{ApiError, FailKind, Reply};
 
 /// The time that a response may take to arrive on a busy machine.
 const RESPONSE_MS: u64 = 200;
@@ -81,13 +81,6 @@ impl Retry {
         }
     }
 
-    /// The final reply, unchanged. After a lost response, the client cannot tell whether its own earlier copy or an
-    /// earlier call recorded the request, so `duplicate` must stay set.
-    #[must_use]
-    pub fn told(&self, reply: NodeReply) -> NodeReply {
-        reply
-    }
-
     /// The final error for a request that a leader can refuse without recording it. Such a refusal applies to one
     /// attempt only.
     #[must_use]
@@ -107,7 +100,7 @@ impl Retry {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_api::{STOPPING, WriteOutcome, Written};
+    use raftbank_api::STOPPING;
 
     use super::*;
 
@@ -156,18 +149,6 @@ mod tests {
         assert_eq!(Retry::among(2).heard(Heard::Failed(&refused)), Next::Done);
         assert_eq!(retry.objection(refused.clone()).kind, FailKind::Unknown);
         assert_eq!(Retry::among(2).objection(refused.clone()), refused);
-    }
-
-    #[test]
-    fn a_lost_response_does_not_clear_duplicate() {
-        let outcome = WriteOutcome::Committed;
-        let reply =
-            |duplicate| NodeReply::Written(Written { outcome: outcome.clone(), height: 7, index: 0, duplicate });
-        let mut retry = Retry::among(1);
-        assert_eq!(retry.heard(Heard::NotSent), Next::Again);
-        assert_eq!(retry.told(reply(true)), reply(true), "sent once");
-        assert_eq!(retry.heard(Heard::Nothing), Next::Again);
-        assert_eq!(retry.told(reply(true)), reply(true), "it may have been acknowledged before this call");
     }
 
     #[test]

@@ -5,17 +5,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use raftbank_api::{
-    ASSETS_ASKED_MAX, ApiError, BalanceReply, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest,
-    PartitionCommand, STOPPING, When, WriteOutcome, Written,
+    AccountReply, ApiError, BalanceReply, Command, DaemonRequest, FactsQuery, FactsReply, FailKind, IdRow, IdsReply,
+    NodeReply, NodeRequest, PartitionCommand, Query, Requests, STOPPING, Write, WriteOutcome, Written,
 };
-use raftbank_ledger::{
-    Account, AccountState, Amount, Asset, Assets, Entry, Operation, Outcome, Pending, Request, RequestId,
-};
+use raftbank_ledger::{Account, AccountState, Asset, Assets, Operation, Request, RequestId};
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 
-use crate::{Around, Moved, NodeClient, RelayClient};
+use crate::{NodeClient, RelayClient};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -49,7 +47,7 @@ async fn stopping_daemon_is_retried_until_its_successor_responds() {
     let (_dir, _server, node) = node(|asked, _| match asked {
         1 | 2 | 4 => ApiError::new(FailKind::NotExecuted, STOPPING, "this node is stopping").into(),
         3 => written(false),
-        _ => NodeReply::Found { height: 1, index: 0 },
+        _ => found(),
     })
     .await;
     assert_eq!(node.write_encoded(vec![1]).await.unwrap().height, 7);
@@ -59,7 +57,7 @@ async fn stopping_daemon_is_retried_until_its_successor_responds() {
 #[tokio::test]
 async fn daemon_gets_a_slightly_shorter_timeout_and_its_error_is_returned() {
     let (_dir, _server, node) = node(|_, request| {
-        let NodeRequest::Get { timeout_ms, .. } = request else { panic!("unexpected request") };
+        let timeout_ms = &request.timeout_ms;
         ApiError::new(FailKind::NotExecuted, "timeout", timeout_ms.to_string()).into()
     })
     .await;
@@ -84,7 +82,7 @@ async fn client_uses_the_first_daemon_that_responds() {
     let (_server, mut requests) = listen(&paths[2]).await;
     tokio::spawn(async move {
         while let Some(incoming) = requests.recv().await {
-            incoming.responder.finish(&NodeReply::Found { height: 1, index: 0 });
+            incoming.responder.finish(&found());
         }
     });
     let node = NodeClient::of_any(paths.to_vec(), Duration::from_secs(6));
@@ -120,21 +118,24 @@ async fn client_fails_over_from_silent_and_leaderless_daemons_and_stays() {
     let Incoming { request: first, responder, .. } = unanswered.recv().await.unwrap();
     drop((node, responder, _leaderless));
     let (second, again) = leaderless.await.unwrap();
-    let sent = |request: &NodeRequest| match request {
-        NodeRequest::Write { request, .. } => request.clone(),
+    let sent = |request: &NodeRequest| match &request.command {
+        Command::Write(Write { requests: Requests::One(request), .. }) => request.clone(),
         other => panic!("{other:?}"),
     };
     assert_eq!([sent(&first), sent(&second)], [[7], [7]]);
     assert_eq!(healthy.await.unwrap().iter().map(sent).collect::<Vec<_>>(), [[7], [8]]);
     assert!(!again);
-    assert!(matches!(unanswered.try_recv().unwrap().request, NodeRequest::Keys { .. }), "it was asked for its quorum");
+    assert!(
+        matches!(unanswered.try_recv().unwrap().request.command, Command::Leader(_)),
+        "it was asked for its quorum"
+    );
     assert!(unanswered.try_recv().is_err());
 }
 
 #[tokio::test]
 async fn paced_client_uses_the_daemons_suggested_timeout() {
     let (_dir, _server, node) = node(|_, request| {
-        let NodeRequest::Get { timeout_ms, .. } = request else { panic!("unexpected request") };
+        let timeout_ms = &request.timeout_ms;
         ApiError::new(FailKind::Usage, "x", timeout_ms.to_string()).into()
     })
     .await;
@@ -193,7 +194,7 @@ async fn unreachable_daemon_fails_at_once_unless_the_client_is_patient() {
     let waiting = tokio::spawn(async move { node.patient().find("x").await });
     tokio::task::yield_now().await;
     let (_server, mut requests) = listen(&path).await;
-    requests.recv().await.unwrap().responder.finish(&NodeReply::Found { height: 1, index: 0 });
+    requests.recv().await.unwrap().responder.finish(&found());
     assert_eq!(waiting.await.unwrap(), Ok((1, 0)));
 }
 
@@ -221,7 +222,11 @@ async fn balance_is_decoded_and_a_malformed_one_is_corruption() {
         if asked == 2 {
             state.pop();
         }
-        NodeReply::Balance(BalanceReply { account, state, held: 7, pending: 0, height: 1, local: false })
+        NodeReply::Account(AccountReply {
+            balance: BalanceReply { account, state, held: 7, pending: 0, height: 1, local: false },
+            is_frozen: false,
+            metadata: Vec::new(),
+        })
     })
     .await;
     let alice = node.balance("alice", false).await.unwrap();
@@ -238,68 +243,18 @@ async fn assets_of_many_accounts_are_requested_in_chunks() {
     let known = assets.clone();
     let known_too = assets.encode();
     let (_dir, _server, node) = node(move |_, request| {
-        let NodeRequest::Assets { accounts } = request else { panic!("unexpected request") };
-        let of = accounts.iter().map(|name| (name != "account.7").then(|| "EUR".to_owned())).collect();
-        NodeReply::Assets { assets: known_too.clone(), of }
+        let Command::Read(Query::Facts(query), _) = &request.command else { panic!("unexpected request") };
+        let known = query.accounts.iter().filter(|name| *name != "account.7");
+        let accounts = known.map(|name| (name.clone(), "EUR".to_owned())).collect();
+        NodeReply::Facts(Box::new(FactsReply { assets: known_too.clone(), accounts, ..FactsReply::default() }))
     })
     .await;
     assert_eq!(node.assets(&[]).await, Ok((known, Vec::new())));
     let accounts: Vec<Account> =
-        (0..=ASSETS_ASKED_MAX).map(|number| Account::parse(&format!("account.{number}")).unwrap()).collect();
+        (0..=FactsQuery::ACCOUNTS_MAX).map(|number| Account::parse(&format!("account.{number}")).unwrap()).collect();
     let (_, of) = node.assets(&accounts.iter().collect::<Vec<_>>()).await.unwrap();
     assert_eq!(of.len(), accounts.len());
     assert!((0..).zip(of).all(|(number, of)| of == (number != 7).then(eur)));
-}
-
-#[tokio::test]
-async fn movements_stream_in_order_and_end_with_the_span_summary() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("node.sock");
-    let (_server, mut requests) = listen(&path).await;
-    let alice = Account::parse("alice").unwrap();
-    let bob = Account::parse("bob").unwrap();
-    let pending = Pending::new(alice.clone(), bob, Amount::new(5).unwrap().into(), 9);
-    let id = |number| RequestId::parse(&format!("r{number}")).unwrap();
-    let moved = |number| {
-        let operation = Operation::Void { pending: id(0) };
-        let entry = Entry { request: Request::new(id(number), operation).unwrap(), outcome: Outcome::Committed };
-        let hold = (number == 2).then(|| (pending.clone(), "memo".to_owned()));
-        Moved { height: 1, index: number, time_ms: 3, entry, hold, related: Vec::new() }
-    };
-    let row = |Moved { height, index, time_ms, entry, hold, .. }| {
-        let hold = hold.map(|(pending, memo): (Pending, String)| (pending.encode(), memo));
-        MovementRow { height, index, time_ms, entry: entry.encode(), hold }
-    };
-    let wanted: Vec<Moved> = (1..=3).map(moved).collect();
-    let mut rows: Vec<MovementRow> = wanted.iter().cloned().map(row).collect();
-    let state = AccountState::new(eur(), 0);
-    tokio::spawn(async move {
-        let Incoming { request, responder, .. } = requests.recv().await.unwrap();
-        let account = Some("alice".to_owned());
-        let to = Some(When::Day(20_261_130));
-        assert_eq!(request, NodeRequest::Movements { account, from: None, to, after: None });
-        let last = rows.split_off(2);
-        for reply in [
-            NodeReply::Movements { rows },
-            NodeReply::Progress { done: 1, total: 2 },
-            NodeReply::Movements { rows: Vec::new() },
-            NodeReply::Movements { rows: last },
-        ] {
-            assert!(responder.send(&reply));
-        }
-        let moved = MovedReply { from: 0, to: 2, before: 3, after: 4, state: Some(state.encode()) };
-        responder.finish(&NodeReply::Moved(moved));
-    });
-    let node = NodeClient::new(path, PATIENCE);
-    let mut progress = Vec::new();
-    let span = (None, Some(When::Day(20_261_130)));
-    let mut stream = node.movements(Some(&alice), span, |done, total| progress.push((done, total))).await.unwrap();
-    for moved in wanted {
-        assert_eq!(stream.next().await, Ok(Ok(moved)));
-    }
-    assert_eq!(stream.next().await, Ok(Err(Around { from: 0, to: 2, before: 3, after: 4, state: Some(state) })));
-    drop(stream);
-    assert_eq!(progress, [(1, 2)]);
 }
 
 #[tokio::test]
@@ -307,22 +262,20 @@ async fn dropped_stream_does_not_block_the_connection() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.sock");
     let (_server, mut requests) = listen(&path).await;
-    let alice = Account::parse("alice").unwrap();
-    let credit =
-        Operation::Credit { account: alice.clone(), amount: Amount::new(1).unwrap().into(), memo: String::new() };
-    let request = Request::new(RequestId::parse("c").unwrap(), credit).unwrap();
-    let entry = Entry { request, outcome: Outcome::Committed }.encode();
     tokio::spawn(async move {
-        let movements = requests.recv().await.unwrap().responder;
-        for height in 1..1_000 {
-            let rows = vec![MovementRow { height, index: 0, time_ms: 0, entry: entry.clone(), hold: None }];
-            movements.send(&NodeReply::Movements { rows });
+        let stream = requests.recv().await.unwrap().responder;
+        for done in 1..1_000 {
+            stream.send(&NodeReply::Progress { done, total: 1_000 });
         }
-        requests.recv().await.unwrap().responder.finish(&NodeReply::Returned { rows: vec![None] });
+        requests.recv().await.unwrap().responder.finish(&found());
     });
     let node = NodeClient::new(path, PATIENCE);
-    let mut stream = node.movements(Some(&alice), (None, None), |_, _| {}).await.unwrap();
-    let first = stream.next().await.unwrap().unwrap();
+    let mut stream = node.stream(DaemonRequest::Verify { against: None }).await.unwrap();
+    assert_eq!(stream.next().await, Ok(NodeReply::Progress { done: 1, total: 1_000 }));
     drop(stream);
-    assert_eq!((first.height, node.returned(&[first.entry.request.id]).await), (1, Ok(vec![None])));
+    assert_eq!(node.find("x").await, Ok((1, 0)));
+}
+
+fn found() -> NodeReply {
+    NodeReply::Ids(IdsReply { height: 1, time_ms: 0, rows: vec![IdRow { position: Some((1, 0)), ..IdRow::default() }] })
 }

@@ -129,10 +129,10 @@ impl NodeClient {
     }
 
     async fn incoming_hold(&self, account: &Account) -> Result<Option<RequestId>, ApiError> {
-        self.catch_up().await?;
+        let node = self.catch_up().await?;
         let mut after = None;
         loop {
-            let page = match self.held(Some(account.to_string()), after).await {
+            let page = match node.held(Some(account.to_string()), after).await {
                 // The ledger refuses to close an unknown account.
                 Err(error) if error.kind == FailKind::Refused => return Ok(None),
                 page => page?,

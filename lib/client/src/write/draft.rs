@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::causes::step_label;
-use raftbank_api::{ASSETS_ASKED_MAX, ApiError, FactsQuery, FactsReply, HeldRow, NodeReply, NodeRequest};
-use raftbank_ledger::{
-    Asset, Assets, Day, Entry, Leg, Operation, Pending, RequestId, Returned, SOURCES_MAX, Step, Transaction,
-};
+use raftbank_api::{ApiError, Consistency, FactsQuery, HeldRow, NodeReply, Query};
+use raftbank_ledger::{Asset, Day, Leg, Operation, Pending, RequestId, SOURCES_MAX, Step, Transaction};
 use raftbank_query::{Facts, Freshness, STALE_FACTS};
 
 use crate::input::json::Amount;
@@ -203,41 +201,24 @@ impl NodeClient {
 
     #[boxed(Sync)]
     async fn read_facts(&self, mut query: FactsQuery, freshness: Freshness) -> Result<Facts, ApiError> {
-        let height_min = if freshness == Freshness::Current { self.caught_up_height().await? } else { 0 };
+        let mut consistency =
+            if freshness == Freshness::Current { Consistency::Linearizable } else { Consistency::Local };
         let mut facts = Facts::default();
         facts.freshness = freshness;
         // The names and ids of a large batch take several reads.
         loop {
             let mut rest = FactsQuery::default();
-            rest.accounts = query.accounts.split_off(query.accounts.len().min(ASSETS_ASKED_MAX));
+            rest.accounts = query.accounts.split_off(query.accounts.len().min(FactsQuery::ACCOUNTS_MAX));
             rest.entries = query.entries.split_off(query.entries.len().min(FactsQuery::ENTRIES_MAX));
-            let reply = self.ask(NodeRequest::Facts { query: Box::new(query), height_min }).await?;
-            add_facts(&mut facts, *answer!(reply, NodeReply::Facts(reply) => reply)?)?;
+            let reply = self.reading(consistency).read(Query::Facts(Box::new(query))).await?;
+            facts.add(*answer!(reply, NodeReply::Facts(reply) => reply)?).map_err(damaged)?;
             if rest == FactsQuery::default() {
-                facts.height = facts.height.max(height_min);
                 return Ok(facts);
             }
             query = rest;
+            consistency = Consistency::AtLeast(facts.height);
         }
     }
-}
-
-fn add_facts(facts: &mut Facts, reply: FactsReply) -> Result<(), ApiError> {
-    let assets = Assets::decode(&reply.assets).map_err(damaged)?;
-    for (name, code) in reply.accounts {
-        facts.accounts.extend(Some(account(&name)?).zip(assets.get(&code)));
-    }
-    for (id, time_ms, entry) in reply.entries {
-        facts.add_entry(request_id(&id)?, time_ms, Entry::decode(&entry).map_err(damaged)?);
-    }
-    for (id, total) in reply.refunded {
-        facts.refunded.insert(request_id(&id)?, Returned::decode(&total).map_err(damaged)?);
-    }
-    facts.holds.extend(decode_holds(&reply.holds)?);
-    facts.height = reply.height;
-    facts.level = reply.level;
-    facts.assets = Some(assets);
-    Ok(())
 }
 
 pub(super) fn decode_holds(rows: &[HeldRow]) -> Result<BTreeMap<RequestId, Pending>, ApiError> {

@@ -27,9 +27,4 @@ impl NodeClient {
         let WriteReport { written, entry, balances, culprit, .. } = self.exchange(request, options).await?.report;
         Ok(DryRun { written, entry: entry.expect("a dry run has one"), balances, culprit })
     }
-
-    /// The entry that a write has left in the chain.
-    pub async fn recorded(&self, written: &Written) -> Result<Entry, ApiError> {
-        self.entry_at(written.height, written.index).await
-    }
 }

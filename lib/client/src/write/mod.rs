@@ -15,5 +15,5 @@ pub use self::doubts::far_date;
 pub use self::draft::{Built, Draft, Form, Prepared, StepError};
 pub use self::dry_run::DryRun;
 pub use self::pipeline::WriteOptions;
-pub use self::refusal::{Culprit, Decided};
+pub use self::refusal::Culprit;
 pub use self::report::{Execution, WriteReport};

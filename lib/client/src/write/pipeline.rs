@@ -9,7 +9,7 @@
 //!
 //! The node's one reply has all that is reported, so the balances and effects in it come from one state.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, codes};
+use raftbank_api::{ApiError, FailKind, NodeReply, Write, codes};
 use raftbank_ledger::{Operation, Request, Step};
 
 use super::report::{Execution, WriteReport};
@@ -61,21 +61,9 @@ impl NodeClient {
     #[boxed(Sync)]
     pub(super) async fn exchange(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
         let WriteOptions { is_dry_run, is_remainder, has_generated_id } = options;
-        let bytes = send::encode(request);
-        let by = String::new();
-        let mut retry = self.retry();
-        // A dry run is served by one node alone, which must first have seen every acknowledged write.
-        let height_min = if is_dry_run { Box::pin(self.caught_up_height()).await? } else { 0 };
-        let message = if is_dry_run {
-            NodeRequest::ExecuteDryRun { request: bytes, by, height_min, is_remainder }
-        } else {
-            NodeRequest::Execute { request: bytes, by, timeout_ms: 0, is_remainder }
-        };
-        let reply = self.ask_until_settled(message, &mut retry).await?;
-        let mut reply = answer!(reply, NodeReply::Executed(reply) => reply)?;
-        if reply.is_partial {
-            reply.cause = self.explain(&[&reply.written]).await.remove(0);
-        }
+        let dry_run = is_dry_run.then_some(self.consistency);
+        let write = Write { with_details: true, is_remainder, dry_run, ..Write::one(send::encode(request)) };
+        let mut reply = answer!(self.ask(write).await?, NodeReply::Executed(reply) => reply)?;
         // Nobody else knows a generated id, so its first execution was an earlier attempt of this very call.
         reply.written.duplicate &= !has_generated_id;
         let execution = Execution::decode(request, *reply, is_dry_run);

@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftbank_api::causes::step_label;
-use raftbank_api::{
-    ApiError, FactsQuery, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written,
-};
-use raftbank_ledger::{Account, Entry, Operation, Outcome, Pending};
+use raftbank_api::{FactsQuery, RefusalCause};
+use raftbank_ledger::{Account, Entry, Outcome};
 use raftbank_query::{Freshness, RecordedEntry, recorded_cause};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
-use crate::boxed;
 use crate::read::accounts::after;
-use crate::transport::answer;
 use crate::{AccountAfter, NodeClient};
 
 /// The refusal is already known, so its caller waits no longer than this for the explanation.
@@ -45,17 +41,6 @@ impl Culprit {
     }
 }
 
-/// A write with its outcome.
-#[derive(Clone, Copy, Debug)]
-pub struct Decided<'a> {
-    /// The operation.
-    pub operation: &'a Operation,
-    /// The hold that it captures. Optional: the node looks it up.
-    pub hold: Option<&'a Pending>,
-    /// The outcome.
-    pub written: &'a Written,
-}
-
 /// The culprit, and its funds if it lacked them. An explanation never fails its write, so malformed parts are dropped.
 pub(super) fn decode(RefusalCause { leg, step, account, funds }: RefusalCause) -> (Culprit, Option<AccountAfter>) {
     let account = account.and_then(|name| Account::parse(&name).ok());
@@ -64,45 +49,6 @@ pub(super) fn decode(RefusalCause { leg, step, account, funds }: RefusalCause) -
 }
 
 impl NodeClient {
-    /// The cause of a refusal. Empty for a write that committed, and if the node cannot name it in time.
-    pub async fn culprit(&self, write: Decided<'_>) -> Culprit {
-        self.culprits_of(&[write.written]).await.remove(0)
-    }
-
-    /// [`NodeClient::culprit`] for each write of a batch.
-    pub async fn culprits(&self, writes: &[Decided<'_>]) -> Vec<Culprit> {
-        let outcomes: Vec<&Written> = writes.iter().map(|write| write.written).collect();
-        self.culprits_of(&outcomes).await
-    }
-
-    /// [`NodeClient::culprits`] for a caller that has kept only the outcomes.
-    pub async fn culprits_of(&self, outcomes: &[&Written]) -> Vec<Culprit> {
-        self.explain(outcomes).await.into_iter().map(|cause| decode(cause).0).collect()
-    }
-
-    /// Returns one cause per outcome.
-    #[boxed(Sync)]
-    pub(crate) async fn explain(&self, outcomes: &[&Written]) -> Vec<RefusalCause> {
-        let deadline = Instant::now() + EXPLANATION_TIMEOUT;
-        let mut causes = vec![RefusalCause::default(); outcomes.len()];
-        let refused: Vec<usize> =
-            (0..outcomes.len()).filter(|at| outcomes[*at].outcome != WriteOutcome::Committed).collect();
-        for chunk in refused.chunks(MANY_REQUESTS_MAX) {
-            let positions = chunk.iter().map(|at| (outcomes[*at].height, outcomes[*at].index)).collect();
-            let Ok(Ok(found)) = timeout_at(deadline, self.causes_at(positions)).await else { break };
-            for (at, cause) in chunk.iter().zip(found) {
-                causes[*at] = cause;
-            }
-        }
-        causes
-    }
-
-    /// A stream, so that the node stops working when the client gives up.
-    async fn causes_at(&self, positions: Vec<(u64, u32)>) -> Result<Vec<RefusalCause>, ApiError> {
-        let reply = self.last(NodeRequest::Explain { positions }, |_, _| {}).await?;
-        answer!(reply, NodeReply::Explained { causes } => causes)
-    }
-
     /// Better messages for those of these ids that got `id_reused` although their recorded request was refused, which
     /// makes a new id safe. An id is left out if its request cannot be read in time, or if the caller may not know its
     /// outcome.

@@ -1,6 +1,6 @@
 //! Sends writes, and returns their outcomes as the node reports them.
 
-use raftbank_api::{ApiError, Many, NodeReply, NodeRequest, WriteOutcome, WriteResult, Written};
+use raftbank_api::{ApiError, Many, NodeReply, Write, WriteResult, Written};
 use raftbank_ledger::Request;
 
 use super::refusal;
@@ -18,61 +18,47 @@ impl NodeClient {
 
     /// [`NodeClient::write`] for a request that is already encoded.
     pub async fn write_encoded(&self, request: Vec<u8>) -> WriteResult {
-        let reply = self.ask(NodeRequest::Write { request, by: String::new(), timeout_ms: 0 }).await?;
+        let reply = self.ask(Write::one(request)).await?;
         answer!(reply, NodeReply::Written(written) => written)
     }
 
     /// Like [`NodeClient::write`], and also returns the accounts involved as of the block in which it committed. For a
     /// request that the chain already had, their current state.
     pub async fn write_with_balances(&self, request: &Request) -> Result<(Written, Vec<AccountAfter>), ApiError> {
-        let request = NodeRequest::WriteWithBalances { request: encode(request), by: String::new(), timeout_ms: 0 };
-        let (written, balances) = answer!(self.ask(request).await?, NodeReply::WrittenWithBalances { written, balances } => (written, balances))?;
-        Ok((written, after(balances)?))
+        let write = Write { with_details: true, ..Write::one(encode(request)) };
+        let reply = answer!(self.ask(write).await?, NodeReply::Executed(reply) => reply)?;
+        Ok((reply.written, after(reply.balances)?))
     }
 
     /// Executes a batch in order. Each request runs at most once per id and has its own outcome. An error applies to
     /// the whole batch.
     pub async fn write_many(&self, requests: Many) -> Result<Vec<WriteResult>, ApiError> {
-        let count = requests.len();
-        let request = NodeRequest::WriteMany { requests: requests.into_bytes(), by: String::new(), timeout_ms: 0 };
-        match self.ask(request).await? {
-            NodeReply::WrittenMany { results } if results.len() == count => Ok(results),
-            other => Err(unexpected(&other)),
-        }
+        Ok(self.send_batch(requests, false).await?.0)
     }
 
     /// Like [`NodeClient::write_many`], and also returns the culprit of each recorded refusal, in order.
     pub async fn execute_many(&self, requests: Many) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
+        self.send_batch(requests, true).await
+    }
+
+    async fn send_batch(
+        &self,
+        requests: Many,
+        with_details: bool,
+    ) -> Result<(Vec<WriteResult>, Vec<Culprit>), ApiError> {
         let count = requests.len();
-        let request = NodeRequest::ExecuteMany { requests: requests.into_bytes(), by: String::new(), timeout_ms: 0 };
-        let (results, causes): (_, Option<Vec<_>>) = match self.ask(request).await? {
-            NodeReply::ExecutedMany { results, causes } if results.len() == count => {
-                (results, causes.into_iter().collect())
+        match self.ask(Write { with_details, ..Write::many(requests.into_bytes()) }).await? {
+            NodeReply::WrittenMany { results, causes } if results.len() == count => {
+                Ok((results, causes.into_iter().map(|cause| refusal::decode(cause).0).collect()))
             }
-            other => return Err(unexpected(&other)),
-        };
-        let refused = results.iter().flatten().filter(|written| written.outcome != WriteOutcome::Committed);
-        let causes = match causes {
-            Some(causes) => causes,
-            None => self.explain(&refused.collect::<Vec<_>>()).await,
-        };
-        Ok((results, causes.into_iter().map(|cause| refusal::decode(cause).0).collect()))
-    }
-
-    /// The same as [`NodeClient::write_with_balances`].
-    pub async fn submit(&self, request: &Request) -> Result<(Written, Vec<AccountAfter>), ApiError> {
-        self.write_with_balances(request).await
-    }
-
-    /// The same as [`NodeClient::write_many`].
-    pub async fn submit_many(&self, requests: Many) -> Result<Vec<WriteResult>, ApiError> {
-        self.write_many(requests).await
+            other => Err(unexpected(&other)),
+        }
     }
 
     /// Changes the membership. `force` skips the leader's safety checks.
     pub async fn change_members(&self, request: &Request, force: bool) -> WriteResult {
         let mut retry = self.retry();
-        let request = NodeRequest::ChangeMembers { request: request.encode(), by: String::new(), force, timeout_ms: 0 };
+        let request = Write { force, ..Write::one(request.encode()) }.into();
         let reply = self.ask_until_settled(request, &mut retry).await.map_err(|error| retry.objection(error))?;
         answer!(reply, NodeReply::Written(written) => written)
     }

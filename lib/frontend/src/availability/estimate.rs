@@ -2,16 +2,15 @@
 //!
 //! A status shows only whom its node hears. So the estimate misses a voter on another machine that stores nothing.
 
-use raftbank_client::api::NodeRole;
-use raftbank_client::api::StatusReply;
 use raftbank_client::api::consensus::is_unlinked;
 use raftbank_client::api::member_health::{Condition, LeaderReport, MemberHealth};
+use raftbank_client::api::{NodeRole, StatusReply};
 
 use super::has_finding;
-use crate::members::{Member, NodeView};
+use crate::members::Member;
 
 /// Estimates the report from one node's status, and from what the other `nodes` say about their own links.
-pub(super) fn estimate(status: &StatusReply, nodes: &[NodeView], rows: &[Member]) -> LeaderReport {
+pub(super) fn estimate(status: &StatusReply, nodes: &[StatusReply], rows: &[Member]) -> LeaderReport {
     let mut report = LeaderReport::default();
     report.leader = status.leader.clone().unwrap_or_default();
     report.term = status.term;
@@ -32,8 +31,8 @@ pub(super) fn estimate(status: &StatusReply, nodes: &[NodeView], rows: &[Member]
             Condition::Unreachable
         };
         let mut health = MemberHealth::new(member.id.clone(), member.number, member.part, condition);
-        if let Some(own) = nodes.iter().find(|node| node.status.node == member.id) {
-            health.unheard.extend(own.status.members.iter().filter(|other| !other.reachable).map(|other| other.number));
+        if let Some(own) = nodes.iter().find(|node| node.node == member.id) {
+            health.unheard.extend(own.members.iter().filter(|other| !other.reachable).map(|other| other.number));
         }
         report.members.push(health);
     }

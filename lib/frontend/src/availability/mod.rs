@@ -9,13 +9,12 @@ mod estimate;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use raftbank_client::api::causes;
 use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth, largest_connected_group};
-use raftbank_client::api::{Finding, Level, MemberPart, StatusReply};
+use raftbank_client::api::{Finding, Level, MemberPart, StatusReply, causes};
 use tokio::net::UnixStream;
 
 use self::estimate::estimate;
-use crate::members::{self, FORKED, Member, NodeView, UNREACHABLE};
+use crate::members::{self, FORKED, Member, UNREACHABLE};
 use crate::words::{counted, listed};
 
 /// A verdict names at most this many voters that miss another.
@@ -80,7 +79,7 @@ enum Impairment {
 
 impl Verdict {
     /// Judges the responses of one cluster's nodes. `stopped` comes from [`stopped_nodes`].
-    pub fn of(nodes: &[NodeView], stopped: &[String]) -> Self {
+    pub fn of(nodes: &[StatusReply], stopped: &[String]) -> Self {
         let evidence = Evidence { nodes, stopped, rows: members::merge(nodes) };
         match (evidence.led_node(), members::newest(nodes)) {
             (Some(node), _) => evidence.with_leader(node),
@@ -129,36 +128,31 @@ pub async fn stopped_nodes(silent_sockets: Vec<PathBuf>) -> Vec<String> {
 }
 
 struct Evidence<'a> {
-    nodes: &'a [NodeView],
+    nodes: &'a [StatusReply],
     stopped: &'a [String],
     rows: Vec<Member>,
 }
 
 impl Evidence<'_> {
     fn status_of(&self, name: &str) -> Option<&StatusReply> {
-        self.nodes.iter().map(|node| &node.status).find(|status| status.node == name)
+        self.nodes.iter().find(|status| status.node == name)
     }
 
-    fn report_of(&self, node: &NodeView) -> LeaderReport {
-        node.report.clone().unwrap_or_else(|| estimate(&node.status, self.nodes, &self.rows))
+    fn report_of(&self, node: &StatusReply) -> LeaderReport {
+        node.consensus.report.clone().unwrap_or_else(|| estimate(&node, self.nodes, &self.rows))
     }
 
     /// Returns the newest leader that has a quorum, or else a node that follows it.
-    fn led_node(&self) -> Option<&NodeView> {
+    fn led_node(&self) -> Option<&StatusReply> {
         let credible = self.nodes.iter().filter(|node| self.has_credible_leader(node));
         credible.max_by_key(|node| {
-            let reported_ms = node.report.as_ref().map(|report| report.time_ms);
-            (
-                node.status.term,
-                reported_ms,
-                !waits_for_leader(&node.status),
-                self.connected_voters(&self.report_of(node)),
-            )
+            let reported_ms = node.consensus.report.as_ref().map(|report| report.time_ms);
+            (node.term, reported_ms, !waits_for_leader(&node), self.connected_voters(&self.report_of(node)))
         })
     }
 
-    fn has_credible_leader(&self, node: &NodeView) -> bool {
-        let status = &node.status;
+    fn has_credible_leader(&self, node: &StatusReply) -> bool {
+        let status = &node;
         let Some(leader) = status.leader.as_deref() else { return false };
         if is_fenced(status) {
             return false;
@@ -205,7 +199,7 @@ impl Evidence<'_> {
         })
     }
 
-    fn with_leader(&self, node: &NodeView) -> Verdict {
+    fn with_leader(&self, node: &StatusReply) -> Verdict {
         let report = self.report_of(node);
         let leader = &report.leader;
         let voters = report.voters().count();
@@ -215,8 +209,8 @@ impl Evidence<'_> {
             return Verdict::unavailable(voters, explanation);
         }
         // Only the leader knows whether it commits.
-        if node.report.is_none() && node.status.node != *leader && waits_for_leader(&node.status) {
-            let node = &node.status.node;
+        if node.consensus.report.is_none() && node.node != *leader && waits_for_leader(&node) {
+            let node = &node.node;
             let explanation =
                 format!("{leader} leads, but requests through {node} are stalled.{impaired} Ask {leader}.");
             return Verdict { voters, ..Verdict::unknown(explanation) };
@@ -252,7 +246,7 @@ impl Evidence<'_> {
             tolerance = report.relays_working as usize - 1;
             outlook += &describe_weak_relays(report.relays_working);
         }
-        if spare_voters > 0 && node.report.is_none() {
+        if spare_voters > 0 && node.consensus.report.is_none() {
             outlook += ESTIMATE_CAVEAT;
         }
         Verdict {
@@ -264,8 +258,8 @@ impl Evidence<'_> {
         }
     }
 
-    fn without_leader(&self, newest: &NodeView) -> Verdict {
-        let report = estimate(&newest.status, self.nodes, &self.rows);
+    fn without_leader(&self, newest: &StatusReply) -> Verdict {
+        let report = estimate(&newest, self.nodes, &self.rows);
         let may_be_working = |voter: &&MemberHealth| match self.impairment(voter) {
             Some(Impairment::Down | Impairment::Leaderless) => false,
             // The genuine member may be running elsewhere.
@@ -274,9 +268,8 @@ impl Evidence<'_> {
         };
         let voters = report.voters().count();
         let needed = report.quorum();
-        let has_relay = |node: &NodeView| node.status.relays.iter().any(|relay| relay.connected);
-        let lacks_relays =
-            voters > 1 && self.nodes.iter().all(|node| !node.status.relays.is_empty() && !has_relay(node));
+        let has_relay = |node: &StatusReply| node.relays.iter().any(|relay| relay.connected);
+        let lacks_relays = voters > 1 && self.nodes.iter().all(|node| !node.relays.is_empty() && !has_relay(node));
         let leaderless = if lacks_relays { "not connected to any relay" } else { "without a leader" };
         let impaired = self.describe_impaired(&report, leaderless);
         if report.voters().filter(may_be_working).count() >= needed {
@@ -286,7 +279,7 @@ impl Evidence<'_> {
         }
         let explanation = if lacks_relays {
             format!("payments have stopped, because the nodes talk only through relays.{impaired}")
-        } else if self.nodes.iter().any(|node| self.electors(&node.status) >= needed) {
+        } else if self.nodes.iter().any(|node| self.electors(&node) >= needed) {
             format!("payments are waiting for the election of a leader.{impaired} If this lasts, run bankctl doctor.")
         } else {
             format!("payments have stopped, because a leader needs {needed} of {}.{impaired}", counted(voters, "voter"))

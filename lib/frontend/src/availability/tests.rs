@@ -5,19 +5,19 @@ use crate::members::tests::node;
 
 const ALL: &[&str] = &["n1", "n2", "n3"];
 
-fn following(name: &str, leader: &str, reachable: &[&str]) -> NodeView {
+fn following(name: &str, leader: &str, reachable: &[&str]) -> StatusReply {
     let role = if name == leader { NodeRole::Leader } else { NodeRole::Follower };
     let mut view = node(name, role, 2, reachable);
-    view.status.leader = Some(leader.to_owned());
+    view.leader = Some(leader.to_owned());
     view
 }
 
-fn alone(name: &str) -> NodeView {
+fn alone(name: &str) -> StatusReply {
     node(name, NodeRole::Candidate, 1, &[])
 }
 
-fn with_finding(mut view: NodeView, check: &str) -> NodeView {
-    view.status.findings.push(Finding::problem(check, "", ""));
+fn with_finding(mut view: StatusReply, check: &str) -> StatusReply {
+    view.findings.push(Finding::problem(check, "", ""));
     view
 }
 
@@ -32,7 +32,7 @@ fn cut_off_member_costs_tolerance_before_the_leader_has_noticed() {
 
 #[test]
 fn outage_is_claimed_only_on_evidence_about_enough_voters() {
-    let judge = |nodes: &[NodeView], stopped: &[String]| Verdict::of(nodes, stopped).availability;
+    let judge = |nodes: &[StatusReply], stopped: &[String]| Verdict::of(nodes, stopped).availability;
     assert_eq!(judge(&[], &[]), Availability::Unknown);
     assert_eq!(judge(&[alone("n1")], &[]), Availability::Unknown);
     assert_eq!(judge(&[alone("n1"), alone("n2")], &[]), Availability::Unavailable);
@@ -47,7 +47,7 @@ fn outage_is_claimed_only_on_evidence_about_enough_voters() {
 #[test]
 fn repair_that_leaves_two_voters_tolerates_no_failure() {
     let mut leader = following("n1", "n1", ALL);
-    leader.status.members[2].part = MemberPart::Joining;
+    leader.members[2].part = MemberPart::Joining;
     let expected = "n1 leads. n3 is catching up and cannot vote yet. One more failure would stop payments.";
     assert_eq!(Verdict::of(&[leader], &[]).explanation, expected);
 }
@@ -85,7 +85,7 @@ fn voter_that_only_this_follower_hears_is_no_spare() {
     use raftbank_client::api::consensus::{CHECK_LINK, describe_unlinked};
 
     let mut follower = following("n3", "n1", ALL);
-    follower.status.findings.push(Finding::warning(CHECK_LINK, describe_unlinked(&["n2"]), ""));
+    follower.findings.push(Finding::warning(CHECK_LINK, describe_unlinked(&["n2"]), ""));
     assert_eq!(
         Verdict::of(&[follower], &[]).explanation,
         "n1 leads. n2 is cut off. One more failure would stop payments."
@@ -93,12 +93,12 @@ fn voter_that_only_this_follower_hears_is_no_spare() {
 }
 
 /// The follower n2, with a report from n1 in which n3 has this condition.
-fn informed(condition: Condition, change: impl FnOnce(&mut LeaderReport)) -> NodeView {
+fn informed(condition: Condition, change: impl FnOnce(&mut LeaderReport)) -> StatusReply {
     let mut view = following("n2", "n1", ALL);
-    let mut report = estimate(&view.status, &[], &[]);
+    let mut report = estimate(&view, &[], &[]);
     report.members[2].condition = condition;
     change(&mut report);
-    view.report = Some(report);
+    view.consensus.report = Some(report);
     view
 }
 

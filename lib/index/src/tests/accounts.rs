@@ -24,7 +24,7 @@ fn assert_pages(state: &State, order: &NameOrder) {
     ];
     for (after, contains, limit) in queries {
         let query =
-            AccountQuery { after: after.to_owned(), contains: contains.to_owned(), patterns: Vec::new(), limit };
+            AccountQuery { after: after.to_owned(), contains: contains.to_owned(), limit, ..AccountQuery::default() };
         let NodeReply::AccountPage(page) = listing::page(&snapshot, order, &query) else { panic!("{query:?}") };
         let mut matching = all.iter().filter(|(name, _)| name.as_str() > after && name.as_str().contains(contains));
         let rows: Vec<_> =
@@ -63,7 +63,9 @@ fn world_first_used_by_a_capture_after_the_snapshot_is_listed() {
     let known = chain.state().account_snapshot();
     chain.push(NOON, vec![request("post", Operation::Post { pending: id("hold"), amount: None, memo: String::new() })]);
     let at = When::Day(Day::of(NOON).number());
-    let reply = raftbank_query::accounts_at(&chain.view(), &known, at, false, &TestSink::new(usize::MAX)).unwrap();
+    let sink = TestSink::new(usize::MAX);
+    raftbank_query::accounts_at(&chain.view(), &known, at, &sink).unwrap();
+    let reply = sink.replies.into_inner().pop().unwrap();
     let NodeReply::Accounts(reply) = reply else { panic!("{reply:?}") };
     let balances =
         reply.accounts.iter().map(|(name, state)| (name.as_str(), AccountState::decode(state).unwrap().balance));

@@ -1,12 +1,14 @@
 //! A chain with its index, and a client that queries it.
 
+use raftbank_api::{FactsQuery, Listing, Query};
+use raftbank_ledger::{Operation, Step, Transaction};
+use raftbank_query::{Facts, Freshness, Gathering};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftbank_api::route::{Listing, Route, Routed};
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, FailKind, NodeReply};
 use raftbank_ledger::{Block, Delta, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State};
 use raftbank_query::{Error as QueryError, Sink};
 use tempfile::TempDir;
@@ -174,20 +176,23 @@ impl IndexedChain {
     }
 
     /// Routes a request as a node does.
-    pub fn serve(&self, view: &View, request: &NodeRequest, sink: &TestSink) -> Result<NodeReply, QueryError> {
-        match Routed::from(request.clone()).route {
-            Route::Listing(Listing::Past { at, is_stream }) => {
+    pub fn serve(&self, view: &View, request: &Query, sink: &TestSink) -> Result<NodeReply, QueryError> {
+        match request {
+            Query::Listing(Listing::Accounts { at: Some(at), only: Some(account) }) => {
+                raftbank_query::account_at(view, account, *at, sink)
+            }
+            Query::Listing(Listing::Accounts { at: Some(at), only: None }) => {
                 // The node's list of names may be older than the view.
                 let known = self.states[view.height() as usize / 2].account_snapshot();
-                raftbank_query::accounts_at(view, &known, at, is_stream, sink)
+                raftbank_query::accounts_at(view, &known, *at, sink)
             }
-            Route::Index(query) => raftbank_query::answer(&query, view, sink),
+            Query::Index(query) => raftbank_query::answer(query, view, sink),
             other => panic!("not served from the index: {other:?}"),
         }
     }
 
     /// The streamed replies, and the last one.
-    pub fn ask(&self, request: &NodeRequest) -> (Vec<NodeReply>, NodeReply) {
+    pub fn ask(&self, request: &Query) -> (Vec<NodeReply>, NodeReply) {
         let sink = TestSink::new(usize::MAX);
         let last = match self.serve(&self.view(), request, &sink) {
             Err(QueryError::Rejected(error)) => NodeReply::Failed(error),
@@ -196,13 +201,36 @@ impl IndexedChain {
         (sink.replies.into_inner(), last)
     }
 
-    pub fn last(&self, request: &NodeRequest) -> NodeReply {
+    /// The refund of what is left of a payment under the id `name`, and the facts behind it; or the error's code.
+    pub fn remainder(&self, payment: &str, name: &str) -> Result<(Request, Facts), String> {
+        let payments = vec![(payment.to_owned(), None)];
+        let query = FactsQuery { payments, entries: vec![name.to_owned()], ..FactsQuery::default() };
+        let gathered = Gathering::begin(query, self.state()).unwrap().finish(&self.view()).unwrap();
+        let NodeReply::Facts(reply) = gathered else { panic!("{gathered:?}") };
+        let mut facts = Facts::default();
+        facts.freshness = Freshness::Current;
+        facts.add(*reply).unwrap();
+        let [payment, name] = [payment, name].map(|text| raftbank_ledger::RequestId::parse(text).unwrap());
+        let operation = match facts.single_refund(&payment, Some(&name)).map_err(|error| error.code)? {
+            Some(single) => single,
+            None => {
+                facts.refundable_assets(&payment, None).map_err(|error| error.code)?;
+                let originals = Vec::from_iter(facts.original(&payment).cloned());
+                let step =
+                    Step::Refund { request: payment, step: None, amount: None, memo: String::new(), force: false };
+                Operation::Transaction(Box::new(Transaction::new(vec![step], originals)))
+            }
+        };
+        Ok((Request::new(name, operation).unwrap(), facts))
+    }
+
+    pub fn last(&self, request: &Query) -> NodeReply {
         self.ask(request).1
     }
 }
 
 pub fn code(reply: &NodeReply) -> (FailKind, &str) {
-    let NodeReply::Failed(ApiError { kind, code, message }) = reply else { panic!("{reply:?}") };
+    let NodeReply::Failed(ApiError { kind, code, message, .. }) = reply else { panic!("{reply:?}") };
     assert!(!message.is_empty());
     (*kind, code)
 }

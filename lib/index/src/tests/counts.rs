@@ -3,14 +3,12 @@
 use std::cell::Cell;
 use std::ops::RangeInclusive;
 
-use raftbank_api::route::IndexQuery;
-use raftbank_api::{HistoryWindow, NodeReply};
 use raftbank_ledger::{
     Account, AccountState, Balance, Day, Entry, Hash, Header, Metadata, Pending, RequestId, Returned, State,
 };
 use raftbank_query::{EachAccount, Error, Mentions, Position, Seek, Source, TagClause};
 
-use super::chain::{IndexedChain, OWNER, TestSink, directory, files, genesis};
+use super::chain::{IndexedChain, OWNER, directory, files, genesis};
 use super::{credit, request};
 use crate::snapshot::{KEPT_BYTES_PER_STEP, Snapshot};
 use crate::{Indexer, Limits, View};
@@ -217,25 +215,6 @@ fn grow(chain: &mut IndexedChain, blocks: u64, requests: u64) {
         let height = chain.head();
         chain.push(2, (0..requests).map(|index| request(&format!("{height}-{index}"), credit("alice", 1))).collect());
     }
-}
-
-#[test]
-fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
-    // A flush holds several rows of the account's postings.
-    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 1_500, merge_segments: 2 });
-    let reads = [1, 15].map(|blocks| {
-        grow(&mut chain, blocks, 350);
-        let source = Counting(chain.view(), Cell::new(0));
-        let window = HistoryWindow::Newest { lines: 20 };
-        let request = IndexQuery::History { account: "alice".to_owned(), from: None, to: None, window };
-        let reply = raftbank_query::answer(&request, &source, &TestSink::new(usize::MAX)).unwrap();
-        let NodeReply::History(reply) = reply else { panic!("{reply:?}") };
-        let credits = 350 * chain.head() - 20;
-        assert_eq!((reply.left_out, reply.moved.before), (credits + 1, credits.into()), "one line opened the account");
-        source.1.get()
-    });
-    assert!(reads[0] == reads[1], "{reads:?}");
-    assert!(reads[0] < 80, "{reads:?}");
 }
 
 #[test]

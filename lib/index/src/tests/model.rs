@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, SearchQuery, When};
+use raftbank_api::{MovementRow, SearchQuery, When};
 use raftbank_ledger::{
     Account, Amount, Archived, Balance, Block, Day, Entry, Metadata, Operation, Outcome, Pending, RelatedHold,
     RequestId, State, Step, accounts_named, postings,
 };
-use raftbank_query::{Moved, post};
+use raftbank_query::Moved;
 
 use super::chain::IndexedChain;
 use crate::View;
@@ -23,13 +23,6 @@ pub struct Booked {
 impl Booked {
     fn change(&self, account: &Account) -> Balance {
         self.changes.get(account).copied().unwrap_or(0)
-    }
-
-    /// The number of its postings for an account.
-    fn lines(&self, account: &Account) -> u64 {
-        let mut lines = 0;
-        post(account, &self.moved, |_| lines += 1);
-        lines
     }
 
     fn opens(&self, account: &Account) -> bool {
@@ -180,55 +173,30 @@ impl<'a> Model<'a> {
         (first, last)
     }
 
-    fn select(&self, account: Option<&Account>, span: Span) -> (Vec<&Booked>, MovedReply) {
+    /// The requests of a span, and the account's balance before it.
+    fn select(&self, account: Option<&Account>, span: Span) -> (Vec<&Booked>, Balance) {
         let (from, to) = self.heights(span);
-        let state = account.and_then(|account| self.states[to as usize].prove(account).0).map(|state| state.encode());
         let mut within = Vec::new();
-        let mut moved = MovedReply { from, to, before: 0, after: 0, state };
+        let mut before = 0;
         for booked in self.requests.iter().filter(|booked| booked.moved.height <= to) {
             let Entry { request, outcome } = &booked.moved.entry;
             let is_payment = request.operation.moves_money() && *outcome == Outcome::Committed;
             let change = account.map_or(0, |account| booked.change(account));
             let day = booked.day.number();
             if booked.moved.height < from || matches!(span.0, Some(When::Day(first)) if day < first) {
-                moved.before += change;
+                before += change;
             } else if matches!(span.1, Some(When::Day(last)) if day > last) {
-                moved.after += change;
+                continue;
             } else if account.map_or(is_payment, |account| booked.named.contains(account)) {
                 within.push(booked);
             }
         }
-        (within, moved)
+        (within, before)
     }
 
-    pub fn movements(
-        &self,
-        account: Option<&Account>,
-        span: Span,
-        after: Option<(u64, u32)>,
-    ) -> (Vec<MovementRow>, MovedReply) {
-        let (within, moved) = self.select(account, span);
-        (within.into_iter().filter(|booked| Some(booked.place()) > after).map(Booked::row).collect(), moved)
-    }
-
-    pub fn history(&self, account: &Account, span: Span, window: HistoryWindow) -> (Vec<MovementRow>, HistoryReply) {
-        let (all, mut moved) = self.select(Some(account), span);
-        let lines_of = |some: &[&Booked]| some.iter().map(|booked| booked.lines(account)).sum::<u64>();
-        let sum_of = |some: &[&Booked]| some.iter().map(|booked| booked.change(account)).sum::<Balance>();
-        let (first, end, left_out, has_more) = match window {
-            HistoryWindow::Oldest { after, lines } => {
-                let first = all.partition_point(|booked| Some(booked.place()) <= after);
-                let end = (first..all.len()).find(|end| lines_of(&all[first..*end]) >= lines).unwrap_or(all.len());
-                (first, end, 0, end < all.len())
-            }
-            HistoryWindow::Newest { lines } => {
-                let first = (0..=all.len()).rfind(|first| lines_of(&all[*first..]) >= lines).unwrap_or(0);
-                (first, all.len(), lines_of(&all[..first]), first > 0)
-            }
-        };
-        moved.before += sum_of(&all[..first]);
-        moved.after += sum_of(&all[end..]);
-        (all[first..end].iter().map(|booked| booked.row()).collect(), HistoryReply { moved, left_out, has_more })
+    pub fn movements(&self, account: Option<&Account>, span: Span) -> (Vec<MovementRow>, Balance) {
+        let (within, before) = self.select(account, span);
+        (within.into_iter().map(Booked::row).collect(), before)
     }
 
     pub fn accounts_at(&self, at: When) -> (u64, Vec<(String, Vec<u8>)>) {

@@ -1,6 +1,6 @@
 //! Proofs of blocks and of past balances.
 
-use raftbank_api::{BalanceAtReply, FailKind, NodeReply, NodeRequest, When};
+use raftbank_api::{BalanceAtReply, FailKind, IndexQuery, NodeReply, Query, When};
 use raftbank_ledger::{AccountState, Block, Books, Hash, Operation, PlaceInTree, StateProof, account_key, merkle};
 use raftbank_query::Error;
 
@@ -34,8 +34,8 @@ fn log_root(chain: &IndexedChain, size: u64) -> Hash {
     chain.states[size as usize - 1].log().root()
 }
 
-fn at(account: &str, height: u64) -> NodeRequest {
-    NodeRequest::BalanceAt { account: account.to_owned(), height: Some(height) }
+fn at(account: &str, height: u64) -> Query {
+    Query::from(IndexQuery::BalanceProof { account: account.to_owned(), height: Some(height) })
 }
 
 fn hashes(reply: NodeReply) -> Vec<Hash> {
@@ -48,12 +48,12 @@ fn every_block_is_proven_in_every_tree_and_every_tree_in_every_later_one() {
     let chain = credits(20);
     for size in 1..=21 {
         for height in 0..size {
-            let proof = hashes(chain.last(&NodeRequest::Inclusion { height, size }));
+            let proof = hashes(chain.last(&Query::from(IndexQuery::Inclusion { height, size })));
             let root = merkle::root_by_inclusion(leaf(&chain, height), height, size, &proof).expect("a proof");
             assert_eq!(root, log_root(&chain, size), "{height} in {size}");
         }
         for old in 1..=size {
-            let proof = hashes(chain.last(&NodeRequest::Consistency { old, new: size }));
+            let proof = hashes(chain.last(&Query::from(IndexQuery::Consistency { old, new: size })));
             merkle::check_consistency((old, log_root(&chain, old)), (size, log_root(&chain, size)), &proof)
                 .expect("consistent");
         }
@@ -65,19 +65,19 @@ fn proofs_in_nonexistent_trees_are_refused() {
     let chain = credits(5);
     let max = u64::MAX;
     for (height, size) in [(0, 0), (6, 6), (max, max), (max, 0), (7, 6), (max - 1, 5)] {
-        let reply = chain.last(&NodeRequest::Inclusion { height, size });
+        let reply = chain.last(&Query::from(IndexQuery::Inclusion { height, size }));
         assert_eq!(code(&reply), (FailKind::Usage, "bad_range"), "{height} in {size}");
     }
     for (height, size) in [(0, 7), (6, 7), (max - 1, max), (0, max), (0, 1 << 63)] {
-        let reply = chain.last(&NodeRequest::Inclusion { height, size });
+        let reply = chain.last(&Query::from(IndexQuery::Inclusion { height, size }));
         assert_eq!(code(&reply), (FailKind::NotExecuted, "unknown_block"), "{height} in {size}");
     }
     for (old, new) in [(0, 0), (0, 5), (0, max), (6, 5), (max, 1)] {
-        let reply = chain.last(&NodeRequest::Consistency { old, new });
+        let reply = chain.last(&Query::from(IndexQuery::Consistency { old, new }));
         assert_eq!(code(&reply), (FailKind::Usage, "bad_range"), "{old} to {new}");
     }
     for (old, new) in [(1, 7), (7, 7), (max, max), (1, max)] {
-        let reply = chain.last(&NodeRequest::Consistency { old, new });
+        let reply = chain.last(&Query::from(IndexQuery::Consistency { old, new }));
         assert_eq!(code(&reply), (FailKind::NotExecuted, "unknown_block"), "{old} to {new}");
     }
 }
@@ -91,10 +91,8 @@ fn balances_of_every_block_are_proven() {
             let state = &chain.states[usize::try_from(height).expect("small")];
             let (wanted, _) = state.prove(&name);
             let reply = chain.last(&at(name.as_str(), height));
-            let NodeReply::BalanceAt(BalanceAtReply { account, state: found, height: at, other, siblings }) = reply
-            else {
-                panic!("{reply:?}")
-            };
+            let NodeReply::BalanceAt(proof) = reply else { panic!("{reply:?}") };
+            let BalanceAtReply { account, state: found, height: at, other, siblings, .. } = *proof;
             let found = found.map(|bytes| AccountState::decode(&bytes).expect("canonical"));
             assert_eq!((account.as_str(), found, at), (name.as_str(), wanted, height));
             let end = match (found, other) {
@@ -120,7 +118,8 @@ fn work_stops_when_the_client_disconnects() {
     let (progress, _) = chain.ask(&at("alice", 599));
     let done = |done| NodeReply::Progress { done, total: 599 };
     assert_eq!(progress, [done(0), done(256), done(512)]);
-    for (request, replies_max) in [(at("alice", 599), 1), (NodeRequest::Blocks { from: When::Height(0), to: None }, 7)]
+    for (request, replies_max) in
+        [(at("alice", 599), 1), (Query::from(IndexQuery::Blocks { from: When::Height(0), to: None }), 7)]
     {
         let sink = TestSink::new(replies_max);
         assert!(matches!(chain.serve(&chain.view(), &request, &sink), Err(Error::Disconnected)), "{request:?}");

@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{NodeReply, RefundQuery};
-use raftbank_ledger::{Decision, Outcome, Refusal, Request};
-use raftbank_query::{Error, explain, resolve_refund};
+use raftbank_ledger::{Decision, Outcome, Refusal};
+use raftbank_query::explain;
 
+use super::cases;
 use super::chain::{SMALL, TestSink};
 use super::random::Random;
-use super::{cases, id};
 
 #[test]
 fn old_refusals_have_the_cause_that_execution_found() {
@@ -44,17 +43,10 @@ fn resolved_refund_leaves_nothing_and_its_retry_is_a_duplicate() {
         let entries = chain.blocks[1..].iter().flat_map(|block| &block.entries);
         let payments: Vec<_> = entries.flat_map(|entry| entry.ids()).map(ToString::to_string).collect();
         for payment in payments.into_iter().take(60) {
-            let resolve = |chain: &super::chain::IndexedChain, name: &str| {
-                let query = RefundQuery { payment: payment.clone(), step: None, as_step: false, id: Some(name.into()) };
-                match resolve_refund(&chain.view(), &query) {
-                    Ok(NodeReply::Refund(reply)) => {
-                        Some(Request { id: id(name), ..Request::decode(&reply.request).unwrap() })
-                    }
-                    Err(Error::Rejected(error)) if ["not_reversible", "unknown_request"].contains(&&*error.code) => {
-                        None
-                    }
-                    other => panic!("{payment}: {other:?}"),
-                }
+            let resolve = |chain: &super::chain::IndexedChain, name: &str| match chain.remainder(&payment, name) {
+                Ok((refund, _)) => Some(refund),
+                Err(code) if ["not_reversible", "unknown_request"].contains(&&*code) => None,
+                Err(code) => panic!("{payment}: {code}"),
             };
             let name = format!("rest-{payment}");
             let Some(refund) = resolve(&chain, &name) else { continue };

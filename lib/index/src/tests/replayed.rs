@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use raftbank_api::{
-    AccountsReply, HeldReply, HeldRow, HistoryWindow, MovementRow, NodeReply, NodeRequest, SearchQuery, When,
+    AccountsReply, HeldReply, HeldRow, IndexQuery, Listing, MovementRow, NodeReply, PaymentQuery, Query, SearchQuery,
+    When,
 };
 use raftbank_ledger::{Block, Day, Decision, Fetched, Operation, Outcome, Pending, RequestId, State, merkle};
 use raftbank_query::{Error as QueryError, Position, Source};
@@ -21,12 +22,16 @@ pub struct Comparison<'a> {
     model: Model<'a>,
 }
 
+fn positions(rows: &[MovementRow]) -> Vec<Position> {
+    rows.iter().map(|row| Position::new(row.height, row.index)).collect()
+}
+
 impl<'a> Comparison<'a> {
     pub fn new(chain: &'a IndexedChain, view: &'a View) -> Self {
         Self { chain, view, model: Model::of(chain, view, view.height()) }
     }
 
-    fn ask(&self, request: &NodeRequest) -> Result<(Vec<MovementRow>, NodeReply), QueryError> {
+    fn ask(&self, request: &Query) -> Result<(Vec<MovementRow>, NodeReply), QueryError> {
         let sink = TestSink::new(usize::MAX);
         let last = self.chain.serve(self.view, request, &sink)?;
         let rows = sink.replies.into_inner().into_iter().flat_map(|reply| match reply {
@@ -86,31 +91,9 @@ impl<'a> Comparison<'a> {
         (from, to)
     }
 
-    fn cursor(&self, random: &mut Random) -> Option<(u64, u32)> {
-        let (height, index) = self.model.requests[random.below(self.model.requests.len() as u64) as usize].place();
-        random.pick(&[None, None, None, Some((height, index)), Some((height, index)), Some((height, u32::MAX))])
-    }
-
     /// One random query of each kind.
     pub fn queries(&self, random: &mut Random) -> Result<(), QueryError> {
         let account = random.pick(&random.accounts());
-        for only in [Some(&account), None].into_iter().take(1 + usize::from(random.one_in(4))) {
-            let (from, to) = self.span(random, 3);
-            let after = self.cursor(random);
-            let request = NodeRequest::Movements { account: only.map(ToString::to_string), from, to, after };
-            let (rows, moved) = self.model.movements(only, (from, to), after);
-            assert_eq!(self.ask(&request)?, (rows, NodeReply::Moved(moved)), "{request:?}");
-        }
-
-        let (from, to) = self.span(random, 2);
-        let lines = random.pick(&[0, 1, 2, 5, 20]);
-        let windows = [HistoryWindow::Newest { lines }, HistoryWindow::Oldest { after: self.cursor(random), lines }];
-        for window in windows {
-            let request = NodeRequest::History { account: account.to_string(), from, to, window };
-            let (rows, reply) = self.model.history(&account, (from, to), window);
-            assert_eq!(self.ask(&request)?, (rows, NodeReply::History(reply)), "{request:?}");
-        }
-
         let only = random.one_in(2).then(|| account.to_string());
         let (from, to) = self.span(random, 3);
         let metadata = Vec::from_iter(random.one_in(2).then(|| random.pair()));
@@ -119,7 +102,9 @@ impl<'a> Comparison<'a> {
         let expected = self.model.search(&query);
         let mut found = Vec::new();
         loop {
-            let (rows, NodeReply::Searched(end)) = self.ask(&NodeRequest::Search(Box::new(query.clone())))? else {
+            let (rows, NodeReply::Searched(end)) =
+                self.ask(&IndexQuery::Search(Box::new(raftbank_api::LineSearch::from(query.clone()).into())).into())?
+            else {
                 panic!()
             };
             assert!(rows.len() <= limit as usize);
@@ -132,15 +117,18 @@ impl<'a> Comparison<'a> {
         assert!(expected.starts_with(&found), "{query:?}");
         assert!(query.before.is_some() || found.len() == expected.len(), "{query:?}");
 
-        let height = self.model.head() - self.model.head().min(lines);
+        let height = self.model.head() - self.model.head().min(random.pick(&[0, 1, 2, 5, 20]));
         assert_eq!(self.view.account_metadata(&account, height)?, self.model.account_metadata(&account, height));
 
         let at = self.span(random, 3).1.unwrap_or(When::Height(self.model.head()));
         let (height, all) = self.model.accounts_at(at);
         let one = all.iter().filter(|(name, _)| name == account.as_str()).cloned().collect();
         for (account, accounts) in [(Some(account.to_string()), one), (None, all)] {
-            let request = NodeRequest::AccountsAt { account, at };
-            assert_eq!(self.ask(&request)?.1, NodeReply::Accounts(AccountsReply { height, accounts }), "{request:?}");
+            let request = Query::from(Listing::Accounts { at: Some(at), only: account });
+            let sink = TestSink::new(usize::MAX);
+            self.chain.serve(&self.view, &request, &sink)?;
+            let replies = sink.replies.into_inner();
+            assert_eq!(replies.last(), Some(&NodeReply::Accounts(AccountsReply { height, accounts })), "{request:?}");
         }
         Ok(())
     }
@@ -148,14 +136,23 @@ impl<'a> Comparison<'a> {
     pub fn proof(&self, random: &mut Random) -> Result<(), QueryError> {
         let account = random.pick(&random.accounts()).to_string();
         let height = random.below(self.model.head() + 1);
-        let expected = raftbank_query::balance_proof(&account, &self.model.states[height as usize], true)?;
-        assert_eq!(self.ask(&NodeRequest::SaltedBalanceAt { account, height })?.1, expected);
+        let expected = raftbank_query::balance_proof(&account, &self.model.states[height as usize])?;
+        assert_eq!(self.ask(&Query::from(IndexQuery::BalanceProof { account, height: Some(height) }))?.1, expected);
         Ok(())
     }
 
     /// The holds and refund totals from the index must be those of the state.
     fn details(&self, id: &RequestId, entry: &raftbank_ledger::Entry) -> Result<(), QueryError> {
-        let NodeReply::Details(details) = self.ask(&NodeRequest::Details { id: id.to_string() })?.1 else { panic!() };
+        let NodeReply::Payment(reply) = self
+            .ask(&Query::from(IndexQuery::Payment(Box::new(PaymentQuery {
+                id: id.to_string(),
+                ..PaymentQuery::default()
+            }))))?
+            .1
+        else {
+            panic!()
+        };
+        let details = reply.details;
         let state = &self.model.states[self.model.head() as usize];
         let ids = raftbank_query::DetailIds::of(entry, id);
         let holds: Vec<_> = ids.holds.iter().filter_map(|id| Some((id, state.pendings().get(id)?))).collect();
@@ -172,7 +169,12 @@ impl<'a> Comparison<'a> {
             let id = &moved.entry.request.id;
             let expected = (Position::new(moved.height, moved.index), moved.time_ms, moved.entry.clone());
             assert_eq!(self.view.find(id)?, Some(expected));
-            assert_eq!(self.ask(&NodeRequest::Refunds { payment: id.to_string() })?.0, self.model.refunds(id));
+            let mut refunds = Vec::new();
+            self.view.refunds(id, &mut |position| {
+                refunds.push(position);
+                Ok(())
+            })?;
+            assert_eq!(refunds, positions(&self.model.refunds(id)));
             for id in moved.entry.ids() {
                 self.details(id, &moved.entry)?;
             }
@@ -181,7 +183,7 @@ impl<'a> Comparison<'a> {
             let steps = self.model.hold_steps(id);
             let changed = (!hold.is_open() || !steps.is_empty()).then(|| hold.clone());
             assert_eq!(self.view.changed_hold(id, 0..=self.model.head())?, changed);
-            assert_eq!(self.ask(&NodeRequest::HoldSteps { hold: id.to_string(), before: None, limit: 999 })?.0, steps);
+            assert_eq!(self.view.hold_steps(id, Position::new(self.model.head() + 1, 0), 999)?, positions(&steps));
         }
         for entry in self.chain.blocks[self.model.states.len()..].iter().flat_map(|block| &block.entries) {
             assert_eq!(self.view.find(&entry.request.id)?, None, "it is newer than the view");

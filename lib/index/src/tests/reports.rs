@@ -1,10 +1,10 @@
 //! The streams of raw entries, on a ledger with backdated and future-dated payments and with holds that span months.
 
-use raftbank_api::REPLY_BYTES_MAX;
-use raftbank_api::{AccountsReply, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, When};
-use raftbank_ledger::{
-    Account, AccountState, Asset, Balance, Day, Entry, Leg, Operation, Original, Pending, Request, postings,
+use raftbank_api::{
+    AccountsReply, FailKind, IndexQuery, LineSearch, Listing, MovementRow, NodeReply, Query, REPLY_BYTES_MAX,
+    SearchQuery, When,
 };
+use raftbank_ledger::{AccountState, Asset, Balance, Day, Entry, Leg, Operation, Original, Pending, Request};
 
 use raftbank_query::Error;
 
@@ -79,19 +79,17 @@ fn sample_chain() -> IndexedChain {
     chain
 }
 
-fn query(account: Option<&str>, from: Option<When>, to: Option<When>, after: Option<(u64, u32)>) -> NodeRequest {
-    NodeRequest::Movements { account: account.map(str::to_owned), from, to, after }
+fn query(account: Option<&str>, from: Option<When>, to: Option<When>) -> Query {
+    let search = SearchQuery { account: account.map(str::to_owned), from, to, limit: 1_000, ..SearchQuery::default() };
+    IndexQuery::Search(Box::new(LineSearch::from(search).into())).into()
 }
 
-fn ask(chain: &IndexedChain, query: &NodeRequest) -> (Vec<MovementRow>, MovedReply) {
-    let (replies, answer) = chain.ask(query);
-    let NodeReply::Moved(moved) = answer else { panic!("{query:?}: {answer:?}") };
-    let rows = replies.into_iter().flat_map(|reply| match reply {
-        NodeReply::Movements { rows } => rows,
-        NodeReply::Progress { .. } => Vec::new(),
-        other => panic!("{other:?}"),
-    });
-    (rows.collect(), moved)
+/// The requests that a search finds, oldest first.
+fn ask(chain: &IndexedChain, query: &Query) -> Vec<MovementRow> {
+    let (replies, last) = chain.ask(query);
+    assert!(matches!(last, NodeReply::Searched(_)), "{query:?}: {last:?}");
+    let rows = |reply| if let NodeReply::Movements { rows } = reply { rows } else { Vec::new() };
+    replies.into_iter().flat_map(rows).rev().collect()
 }
 
 fn ids(rows: &[MovementRow]) -> Vec<String> {
@@ -102,23 +100,10 @@ fn pending(row: &MovementRow) -> Option<(Pending, &str)> {
     row.hold.as_ref().map(|(pending, memo)| (Pending::decode(pending).expect("canonical"), memo.as_str()))
 }
 
-/// The net change of the account's balance in these rows.
-fn sum(rows: &[MovementRow], name: &Account) -> Balance {
-    let mut sum = 0;
-    for row in rows {
-        let Entry { request, outcome } = Entry::decode(&row.entry).expect("canonical");
-        if outcome.code() == "committed" {
-            let hold = pending(row).map(|(pending, _)| pending);
-            postings(&request.operation, hold.as_ref(), |account, change| {
-                sum += if account == name { change } else { 0 };
-            });
-        }
-    }
-    sum
-}
-
 fn accounts_at(chain: &IndexedChain, account: Option<&str>, at: When) -> Vec<(String, AccountState)> {
-    let reply = chain.last(&NodeRequest::AccountsAt { account: account.map(str::to_owned), at });
+    let (mut replies, _) =
+        chain.ask(&Query::from(Listing::Accounts { at: Some(at), only: account.map(str::to_owned) }));
+    let reply = replies.pop().unwrap();
     let NodeReply::Accounts(AccountsReply { accounts, .. }) = reply else { panic!("{reply:?}") };
     let row = |(name, state): (String, Vec<u8>)| (name, AccountState::decode(&state).expect("canonical"));
     accounts.into_iter().map(row).collect()
@@ -133,70 +118,26 @@ fn day(number: u32) -> Option<When> {
 }
 
 #[test]
-fn changes_before_within_and_after_any_span_add_up_to_the_balance() {
-    let chain = sample_chain();
-    let times = TIMES.into_iter().flat_map(|time| [time - 1, time, time + 1]).map(When::Time);
-    let days = [1127, 1128, 1129, 1130, 1201, 1202, 1204, 1205, 1206].map(|day| When::Day(20_260_000 + day));
-    for ends in [(0..=5).map(When::Height).collect(), times.collect(), days.to_vec()] {
-        let ends: Vec<When> = ends;
-        for name in ["alice", "bob", "carol", "world", "mallory"] {
-            let name = account(name);
-            for (number, from) in (0..).zip([None].into_iter().chain(ends.iter().copied().map(Some))) {
-                // Up to the end before it.
-                let opening = match number {
-                    0 | 1 => 0,
-                    _ => balance_at(&chain, name.as_str(), ends[number - 2]),
-                };
-                for to in ends.iter().skip(number.max(1) - 1).copied().map(Some).chain([None]) {
-                    let (rows, moved) = ask(&chain, &query(Some(name.as_str()), from, to, None));
-                    let context = format!("{name} from {from:?} to {to:?}: {moved:?}");
-                    let closing = moved.before + sum(&rows, &name);
-                    assert_eq!(moved.before, opening, "{context}");
-                    if let Some(to) = to {
-                        assert_eq!(closing, balance_at(&chain, name.as_str(), to), "{context}");
-                    }
-                    let state = &chain.states[usize::try_from(moved.to).expect("small")];
-                    let last = state.accounts().find(|(account, _)| **account == name).map(|(_, state)| state);
-                    assert_eq!(closing + moved.after, last.map_or(0, |state| state.balance), "{context}");
-                    assert_eq!(moved.state, last.map(|state| state.encode()), "{context}");
-                }
-            }
-        }
-    }
-}
-
-#[test]
 fn backdated_payment_belongs_to_its_value_date() {
     let chain = sample_chain();
-    let alice = |from, to| {
-        let (rows, moved) = ask(&chain, &query(Some("alice"), from, to, None));
-        (ids(&rows), [moved.before, moved.after])
-    };
-    let november = ["in", "rent", "too-much", "hotel", "car"];
-    let (rows, around) = alice(day(20_261_101), day(20_261_130));
-    assert_eq!((&rows[..5], &rows[5..]), (&november.map(str::to_owned)[..], &["invoice".to_owned()][..]));
-    assert_eq!(around, [0, -15 + 1 - 1 + 4]);
-    let (rows, around) = alice(day(20_261_201), day(20_261_204));
-    assert_eq!(
-        (rows, around),
-        (["check-out", "cancel", "too-late", "linked", "back"].map(str::to_owned).to_vec(), [83, 1])
-    );
+    let alice = |from, to| ids(&ask(&chain, &query(Some("alice"), from, to))).join(" ");
+    assert_eq!(alice(day(20_261_101), day(20_261_130)), "in rent too-much hotel car invoice");
+    assert_eq!(alice(day(20_261_201), day(20_261_204)), "check-out cancel too-late linked back");
     // A gift with a future value date.
-    assert_eq!(alice(day(20_261_205), None), (vec!["gift".to_owned()], [71, 0]));
+    assert_eq!(alice(day(20_261_205), None), "gift");
+    assert_eq!([20_261_130, 20_261_204].map(|day| balance_at(&chain, "alice", When::Day(day))), [83, 71]);
 
     // By blocks it belongs to December, whatever its value date.
     let midnight = NOON + DAY / 2;
-    let (rows, around) = alice(Some(When::Time(NOON - 29 * DAY)), Some(When::Time(midnight)));
-    assert_eq!((&rows[..], around), (&november.map(str::to_owned)[..], [0, 0]));
-    let (rows, around) = alice(Some(When::Time(midnight)), None);
-    assert_eq!((rows[0].as_str(), rows.len(), around), ("invoice", 7, [90, 0]));
+    assert_eq!(alice(Some(When::Time(NOON - 29 * DAY)), Some(When::Time(midnight))), "in rent too-much hotel car");
+    assert!(alice(Some(When::Time(midnight)), None).starts_with("invoice "));
 }
 
 #[test]
 fn capture_or_void_carries_its_hold_from_an_earlier_span() {
     let chain = sample_chain();
     for name in ["alice", "bob"] {
-        let (rows, _) = ask(&chain, &query(Some(name), Some(When::Height(3)), None, None));
+        let rows = ask(&chain, &query(Some(name), Some(When::Height(3)), None));
         let holds: Vec<_> =
             ids(&rows).into_iter().zip(&rows).filter_map(|(id, row)| Some((id, pending(row)?))).collect();
         let found: Vec<_> = holds.iter().map(|(id, (pending, memo))| (id.as_str(), pending.amount, *memo)).collect();
@@ -211,38 +152,12 @@ fn capture_or_void_carries_its_hold_from_an_earlier_span() {
 }
 
 #[test]
-fn stream_without_an_account_has_only_payments() {
-    let chain = sample_chain();
-    let (rows, moved) = ask(&chain, &query(None, None, None, None));
-    assert_eq!(ids(&rows), ["in", "rent", "invoice", "check-out", "gift", "linked", "salary", "back"]);
-    assert_eq!(moved, MovedReply { from: 0, to: 5, before: 0, after: 0, state: None });
-    assert_eq!(pending(&rows[3]).map(|(_, memo)| memo), Some("two nights"));
-    let (rows, _) = ask(&chain, &query(None, day(20_261_130), day(20_261_130), None));
-    assert_eq!(ids(&rows), ["rent", "invoice", "salary"]);
-}
-
-#[test]
-fn stream_resumes_after_its_cursor() {
-    let chain = sample_chain();
-    for (account, from) in [(None, None), (Some("alice"), None), (Some("alice"), day(20_261_130)), (Some("bob"), None)]
-    {
-        let (rows, moved) = ask(&chain, &query(account, from, None, None));
-        assert!(rows.len() > 5);
-        for (number, row) in (1..).zip(&rows) {
-            let (rest, around) = ask(&chain, &query(account, from, None, Some((row.height, row.index))));
-            assert_eq!((&rest[..], &around), (&rows[number..], &moved));
-        }
-    }
-}
-
-#[test]
 fn unknown_account_is_empty_and_invalid_name_is_refused() {
     let chain = sample_chain();
-    let nothing = MovedReply { from: 0, to: 5, before: 0, after: 0, state: None };
-    assert_eq!(ask(&chain, &query(Some("mallory"), None, None, None)), (Vec::new(), nothing));
+    assert_eq!(ask(&chain, &query(Some("mallory"), None, None)), []);
     assert_eq!(accounts_at(&chain, Some("mallory"), When::Height(5)), []);
-    let at = NodeRequest::AccountsAt { account: Some("a b".to_owned()), at: When::Height(5) };
-    for query in [query(Some("a b"), None, None, None), at] {
+    let at = Query::from(Listing::Accounts { at: Some(When::Height(5)), only: Some("a b".to_owned()) });
+    for query in [query(Some("a b"), None, None), at] {
         assert_eq!(code(&chain.last(&query)), (FailKind::Usage, "bad_name"));
     }
 }
@@ -270,14 +185,14 @@ fn invalid_span_is_refused() {
     ];
     for (from, to) in spans {
         for account in [None, Some("alice")] {
-            let reply = chain.last(&query(account, from, to, None));
+            let reply = chain.last(&query(account, from, to));
             assert_eq!(code(&reply), (FailKind::Usage, "bad_range"), "{from:?} to {to:?}");
         }
-        let blocks = NodeRequest::Blocks { from: from.unwrap_or(When::Height(0)), to };
+        let blocks = Query::from(IndexQuery::Blocks { from: from.unwrap_or(When::Height(0)), to });
         assert_eq!(code(&chain.last(&blocks)), (FailKind::Usage, "bad_range"), "{blocks:?}");
     }
     // Blocks have no value dates.
-    let blocks = NodeRequest::Blocks { from: When::Day(20_261_130), to: day(20_261_130) };
+    let blocks = Query::from(IndexQuery::Blocks { from: When::Day(20_261_130), to: day(20_261_130) });
     assert_eq!(code(&chain.last(&blocks)), (FailKind::Usage, "bad_range"));
 }
 
@@ -286,20 +201,18 @@ fn span_without_a_block_is_empty() {
     let chain = sample_chain();
     let quiet = (When::Time(TIMES[1] + 1), When::Time(TIMES[2] - 1));
     let future = (When::Time(TIMES[4] + 1), When::Time(u64::MAX));
-    for ((from, to), wanted, balance) in [(quiet, (3, 2), 90), (future, (6, 5), 72)] {
-        let (rows, moved) = ask(&chain, &query(Some("alice"), Some(from), Some(to), None));
-        assert_eq!((rows, (moved.from, moved.to), moved.before, moved.after), (Vec::new(), wanted, balance, 0));
-        assert_eq!(chain.last(&NodeRequest::Blocks { from, to: Some(to) }), NodeReply::End { count: 0 });
+    for (from, to) in [quiet, future] {
+        assert_eq!(ask(&chain, &query(Some("alice"), Some(from), Some(to))), []);
+        assert_eq!(chain.last(&Query::from(IndexQuery::Blocks { from, to: Some(to) })), NodeReply::End { count: 0 });
     }
-    let (rows, moved) = ask(&chain, &query(Some("alice"), day(20_261_201), day(20_261_201), None));
-    assert_eq!((rows, moved.before, moved.after), (Vec::new(), 83, -11));
+    assert_eq!(ask(&chain, &query(Some("alice"), day(20_261_201), day(20_261_201))), []);
 }
 
 #[test]
 fn blocks_are_found_by_their_times() {
     let chain = sample_chain();
     let heights = |from, to| {
-        let (replies, _) = chain.ask(&NodeRequest::Blocks { from, to });
+        let (replies, _) = chain.ask(&Query::from(IndexQuery::Blocks { from, to }));
         let height = |reply| match reply {
             NodeReply::Block { bytes } => raftbank_ledger::Block::decode(&bytes).expect("canonical").header.height,
             other => panic!("{other:?}"),
@@ -342,7 +255,7 @@ fn past_accounts_match_their_states() {
     assert_eq!(at_the_end_of(20_261_202), named(&[("alice", 67), ("bob", 31), ("carol", 3)]));
     assert_eq!(at_the_end_of(20_261_231), named(&[("alice", 72), ("bob", 26), ("carol", 3)]));
 
-    let future = NodeRequest::AccountsAt { account: None, at: When::Height(6) };
+    let future = Query::from(Listing::Accounts { at: Some(When::Height(6)), only: None });
     assert_eq!(code(&chain.last(&future)), (FailKind::Refused, "unknown_block"));
 }
 
@@ -350,7 +263,7 @@ fn past_accounts_match_their_states() {
 fn stream_stops_when_the_client_disconnects() {
     let chain = sample_chain();
     let sink = TestSink::new(0);
-    let answer = chain.serve(&chain.view(), &query(Some("alice"), None, None, None), &sink);
+    let answer = chain.serve(&chain.view(), &query(Some("alice"), None, None), &sink);
     assert!(matches!(answer, Err(Error::Disconnected)), "{answer:?}");
     assert_eq!(sink.replies.borrow().len(), 0);
 }
@@ -377,16 +290,12 @@ fn block_full_of_captures_is_split_into_several_replies() {
         chain.push(2, (number * part..(number + 1) * part).map(holds).collect());
     }
     chain.push(2, (0..4 * part).map(|number| request(&id("post", number), post(&id("hold", number), 1))).collect());
-    let query = query(Some(&alice), Some(When::Height(6)), None, None);
+    let query = query(Some(&alice), Some(When::Height(6)), None);
     let (replies, _) = chain.ask(&query);
     let longest = replies.iter().map(|reply| raftbank_codec::encode(reply).len()).max();
     let sink = TestSink::new(3);
     assert!(matches!(chain.serve(&chain.view(), &query, &sink), Err(Error::Disconnected)));
     assert_eq!(sink.replies.borrow().len(), 3, "a client that disconnects midway is sent no more");
     assert!(longest.is_some_and(|longest| longest < REPLY_BYTES_MAX as usize - 64), "{longest:?}");
-    let (rows, moved) = ask(&chain, &query);
-    assert_eq!(
-        (rows.len() as u64, sum(&rows, &account(&alice)), moved.before),
-        (4 * part, -Balance::from(4 * part), 1 << 20)
-    );
+    assert_eq!(ask(&chain, &query).len() as u64, (4 * part).min(1_000));
 }

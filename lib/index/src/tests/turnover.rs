@@ -121,11 +121,9 @@ fn emptied_account_that_was_imported_has_a_past_balance_of_zero() {
     let dated = history.map(|(id, operation, days)| request(id, operation).dated(Some(days_ago(days))).unwrap());
     chain.push(NOON, [request("open", open("card"))].into_iter().chain(dated).collect());
     let balance = |days| {
-        let query = raftbank_api::route::IndexQuery::AccountAt {
-            account: "card".into(),
-            at: When::Day(days_ago(days).number()),
-        };
-        let reply = raftbank_query::answer(&query, &chain.view(), &TestSink::new(usize::MAX)).unwrap();
+        let sink = TestSink::new(usize::MAX);
+        raftbank_query::account_at(&chain.view(), "card", When::Day(days_ago(days).number()), &sink).unwrap();
+        let reply = sink.replies.into_inner().pop().unwrap();
         let NodeReply::Accounts(reply) = reply else { panic!("{reply:?}") };
         reply.accounts.first().map(|(_, state)| AccountState::decode(state).unwrap().balance)
     };

@@ -1,13 +1,14 @@
 //! Draws, holds that change, open steps and annotations, in cases whose answers can be read off.
 
+use raftbank_api::FactsQuery;
 use std::cell::Cell;
 
-use raftbank_api::{NodeReply, NodeRequest, PostingRow, RefundQuery, RefundReply};
+use raftbank_api::PostingRow;
 use raftbank_ledger::{
-    AccountState, Asset, Decision, Genesis, Leg, LineKind, Metadata, Operation, Original, Outcome, Pending, Request,
-    Step, Transaction,
+    AccountState, Asset, Decision, Genesis, Leg, LineKind, Metadata, Operation, Original, Outcome, Request, Step,
+    Transaction,
 };
-use raftbank_query::{ACCOUNT_PAIRS_MAX, Error, Position, resolve_refund};
+use raftbank_query::{ACCOUNT_PAIRS_MAX, Position};
 
 use super::chain::{IndexedChain, SMALL, genesis};
 use super::counts::Counting;
@@ -98,22 +99,11 @@ fn history(chain: &IndexedChain, name: &str, first: &str) -> Vec<String> {
     history_rows(&chain.view(), name).into_iter().skip_while(|row| row.request.id != first).map(describe).collect()
 }
 
-fn resolve(chain: &IndexedChain, payment: &str, name: &str) -> Result<(Request, RefundReply), String> {
-    let query = RefundQuery { payment: payment.to_owned(), step: None, as_step: false, id: Some(name.to_owned()) };
-    match resolve_refund(&chain.view(), &query) {
-        Ok(NodeReply::Refund(reply)) => {
-            Ok((Request { id: id(name), ..Request::decode(&reply.request).unwrap() }, reply))
-        }
-        Err(Error::Rejected(error)) => Err(error.code),
-        other => panic!("{other:?}"),
-    }
-}
-
 /// Refunds what is left of a payment, and returns the amount. A retry must be a duplicate.
 fn refund_rest(chain: &mut IndexedChain, payment: &str) -> u64 {
     let name = format!("rest-{payment}");
-    chain.push(NOON, vec![resolve(chain, payment, &name).unwrap().0]);
-    let retry = chain.state().decide(&resolve(chain, payment, &name).unwrap().0);
+    chain.push(NOON, vec![chain.remainder(payment, &name).unwrap().0]);
+    let retry = chain.state().decide(&chain.remainder(payment, &name).unwrap().0);
     assert!(matches!(retry, Some(Decision::Duplicate { outcome: Outcome::Committed, .. })), "{retry:?}");
     let effects = &chain.blocks.last().unwrap().entries[0].request.transaction().unwrap().effects;
     effects.iter().map(|effect| effect.amount.amount.get()).sum()
@@ -176,9 +166,9 @@ fn refund_of_a_hold_shows_on_the_captures_before_it() {
 #[test]
 fn open_hold_is_refundable_once_it_has_a_capture() {
     for mut chain in chains(&[hold("stay", 100), adjust("raise", "stay", 150)]) {
-        assert_eq!(resolve(&chain, "stay", "r").unwrap_err(), "not_reversible");
+        assert_eq!(chain.remainder("stay", "r").unwrap_err(), "not_reversible");
         chain.push(NOON, vec![capture_part("first", 60), capture_part("second", 30)]);
-        let hold = Pending::decode(&resolve(&chain, "first", "r").unwrap().1.holds[0].pending).unwrap();
+        let hold = chain.remainder("first", "r").unwrap().1.holds.into_values().next().unwrap();
         assert_eq!((hold.is_open(), hold.amount, hold.posted), (true, money(60), 90));
         assert_eq!(["first", "stay"].map(|payment| refund_rest(&mut chain, payment)), [60, 30]);
     }
@@ -202,7 +192,7 @@ fn draw_has_a_posting_for_each_source_that_it_used_or_could_not_use() {
         assert_eq!(history(&chain, "alice", "usage"), alice);
         assert_eq!(history(&chain, "shop", "usage")[..2], [promo[0], alice[0]]);
         assert_eq!(newest_rows(&chain.view(), "shop", 4)[0].request.id, "declined");
-        assert_eq!(resolve(&chain, "again", "r").unwrap_err(), "not_reversible");
+        assert_eq!(chain.remainder("again", "r").unwrap_err(), "not_reversible");
         assert_eq!(["usage", "sweep"].map(|payment| refund_rest(&mut chain, payment)), [7, 503]);
     }
 }
@@ -265,22 +255,9 @@ fn hold_with_thousands_of_steps_costs_no_more_to_read() {
         chain.push(NOON, refunds);
         let source = Counting(chain.view(), Cell::new(0));
         assert_eq!(newest_rows(&source, "shop", 8).len(), 8);
-        let query = RefundQuery { payment: "stay".to_owned(), step: None, as_step: false, id: None };
-        resolve_refund(&source, &query).unwrap();
+        let query = FactsQuery { payments: vec![("stay".to_owned(), None)], ..FactsQuery::default() };
+        raftbank_query::Gathering::begin(query, chain.state()).unwrap().finish(&source).unwrap();
         source.1.get()
     });
     assert_eq!(reads[0], reads[1]);
-
-    let mut sizes = Vec::new();
-    let mut before = None;
-    while sizes.last() != Some(&0) {
-        let (replies, _) = chain.ask(&NodeRequest::HoldSteps { hold: "stay".to_owned(), before, limit: u32::MAX });
-        let rows = replies
-            .into_iter()
-            .flat_map(|reply| if let NodeReply::Movements { rows } = reply { rows } else { Vec::new() });
-        let places: Vec<_> = rows.map(|row| (row.height, row.index)).collect();
-        sizes.push(places.len());
-        before = places.last().copied();
-    }
-    assert_eq!(sizes, [1_000, 1_000, 20, 0]);
 }

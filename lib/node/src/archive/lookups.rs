@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::event::Event;
-use crate::requests::kind::RequestKind;
+use crate::requests::kind::DryRun;
 use crate::requests::tracked::Ticket;
 
 /// The most lookups in flight before queries by id are refused. Blocks and operators' requests are always looked up.
@@ -12,22 +12,8 @@ pub(crate) const LOOKUPS_MAX: usize = 4_096;
 /// A client's query by request id.
 #[derive(Debug)]
 pub(crate) enum IdQuery {
-    Position,
-    Holds,
-    Refunds,
-    RefundTotals,
+    Ids,
     DryRun(Box<DryRun>),
-}
-
-/// A write to execute without recording it.
-#[derive(Debug)]
-pub(crate) struct DryRun {
-    pub kind: RequestKind,
-    pub is_remainder: bool,
-    /// Whether the client knows the response that has the cause of a refusal.
-    pub is_explained: bool,
-    /// Whether the response is `Executed`.
-    pub wants_all: bool,
 }
 
 #[derive(Debug)]

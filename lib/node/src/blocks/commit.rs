@@ -54,7 +54,6 @@ impl Node {
             }
             responded += self.resolve_proposals(record);
             self.tracker.confirm_decided(self.chain.state(), &mut self.cx);
-            self.tracker.serve_accounts(self.chain.state(), &mut self.cx);
             self.serve_reads();
         }
         if let Some(proposed_ms) = proposed_ms {

@@ -196,7 +196,7 @@ impl Node {
         let proposed_ms = self.cx.now_ms();
         let proposal =
             Proposal { index, term, height, entry: entry.clone(), proposed_ms, sync_ms: None, is_exclusive, waiters };
-        self.tracker.announce_proposal(&proposal, &self.peers, &mut self.cx);
+        self.tracker.announce_proposal(&proposal, &mut self.cx);
         self.batcher.pipeline.push(proposal);
         self.inputs.push_back(Input::Propose { term, last_index, entry, members });
     }

@@ -64,18 +64,15 @@ impl Node {
         let Some(check) = self.peers.promises_mut(to) else { return };
         // Acknowledgements are more recent than the peer's own reports.
         check.promised = check.promised.merge(self.engine.promise_of(to).unwrap_or_default());
-        if self.cx.may_send_fencing(check.is_supported) {
-            let own = check.has_passed.then(|| self.engine.promise());
-            self.cx.send(to, Body::Promises { incarnation, yours: check.promised, own });
-        }
+        let own = check.has_passed.then(|| self.engine.promise());
+        self.cx.send(to, Body::Promises { incarnation, yours: check.promised, own });
     }
 
     /// Asks a peer what it remembers of this node, once per heartbeat until the check has passed.
     pub(crate) fn request_promises(&mut self, from: NodeId) {
         let Some(check) = self.peers.promises_mut(from) else { return };
-        let is_needed = !check.has_passed && check.is_supported != Some(false);
         let is_due = check.requested_ms.is_none_or(|then_ms| self.cx.since_ms(then_ms) >= self.cx.heartbeat_ms());
-        if is_needed && is_due {
+        if !check.has_passed && is_due {
             check.requested_ms = Some(self.cx.now_ms());
             self.send_promises(from);
         }
@@ -86,7 +83,6 @@ impl Node {
         let is_in_service = self.is_in_service();
         let Some(check) = self.peers.promises_mut(from) else { return };
         let had_passed = check.has_passed;
-        check.is_supported = Some(true);
         check.has_passed = self.engine.keeps(remembered);
         check.failed_ms = (!check.has_passed).then_some(self.cx.now_ms());
         if !check.has_passed {

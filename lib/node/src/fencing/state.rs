@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::causes;
 use raftbank_api::fencing::{ADDRESS_BYTES_MAX, FenceCause, FencedNode, Incumbent};
-use raftbank_api::printable;
+use raftbank_api::{causes, printable};
 use raftbank_consensus::{NodeId, Promise};
 
 use crate::context::Context;
@@ -40,8 +39,6 @@ impl Fence {
 /// The exchange of promises with one peer.
 #[derive(Debug, Default)]
 pub(crate) struct PromiseCheck {
-    /// Whether the peer's binary takes part; `None` before its first beacon.
-    pub is_supported: Option<bool>,
     /// Whether this node has all that the peer remembers of it, as checked since they last connected.
     pub has_passed: bool,
     /// When this node last failed that check while it was in service.

@@ -48,7 +48,7 @@ impl Node {
         let own_size = self.chain.height() + 1;
         let is_fenced = self.fence().is_some();
         let Some(comparison) = self.peers.comparison_mut(to) else { return };
-        if is_fenced || !self.cx.may_send_fencing(comparison.is_supported) {
+        if is_fenced {
             return;
         }
         let wants = comparison.question(own_size);
@@ -80,7 +80,6 @@ impl Node {
         if comparison.process.is_some_and(|process| process != report.process) {
             comparison.restart();
         }
-        comparison.is_supported = Some(true);
         comparison.process = Some(report.process);
         self.compare_chain(from, report, Vec::new());
     }

@@ -25,8 +25,6 @@ pub struct Fork {
 /// The comparison with one peer.
 #[derive(Debug, Default)]
 pub(crate) struct Comparison {
-    /// Whether the peer's binary takes part; `None` before its first beacon.
-    pub is_supported: Option<bool>,
     /// The peer's process that `outcome` is about.
     pub(super) process: Option<u64>,
     pub(super) outcome: Outcome,
@@ -72,7 +70,7 @@ impl Comparison {
     /// Returns whether the peer's word about the chain counts.
     pub fn is_trusted(&self) -> bool {
         let is_agreed = self.outcome == Outcome::Agreed;
-        rules::trusts_chain(self.is_supported, is_agreed)
+        rules::trusts_chain(is_agreed)
     }
 
     pub fn is_conflict(&self) -> bool {
@@ -85,7 +83,7 @@ impl Comparison {
 
     /// Starts over, because the peer may be another process now.
     pub fn restart(&mut self) {
-        *self = Self { is_supported: self.is_supported, shared: self.shared, ..Self::default() };
+        *self = Self { shared: self.shared, ..Self::default() };
     }
 
     /// Returns the size of the root that this node needs next.

@@ -2,19 +2,19 @@
 //!
 //! Consensus messages have no public constructor, so they are assembled byte by byte.
 
-use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
+use raftbank_api::{ApiError, FailKind, NodeReply, ReadIndexReply, ValueReply, WriteOutcome, Written};
 use raftbank_consensus::{Members, NodeId, Promise};
-use raftbank_ledger::{AccountState, Asset, Fetched, Hash, Header, NodeName, State, pow};
+use raftbank_ledger::{Fetched, Hash, Header, LEVEL_MAX, NodeName, State, pow};
 use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
 
 use super::program::Program;
+use super::requests;
 use super::values::MEMBERS;
-use super::{requests, values};
 use crate::membership::roster::roster;
-use crate::message::{Body, CallId, ChainReport, DropReason, Verdict};
+use crate::message::{Beacon, Body, CallId, ChainReport, DropReason, Verdict};
 use crate::node::Node;
-use crate::testing::signer;
+use crate::testing::{beacon, signer};
 
 /// The target of a forged message, and what the forger knows about it.
 #[allow(missing_debug_implementations)]
@@ -58,12 +58,14 @@ impl Victim<'_> {
                 call: CallId { process: program.near(self.process), ticket: program.byte().into() },
                 reply: reply(program),
             },
-            16 => Body::Beacon {
-                height: program.near(self.node.state().tip().height),
+            16 => Body::Beacon(Box::new(Beacon {
                 software: String::from_utf8_lossy(program.chunk()).into_owned(),
+                level_max: u32::from(program.byte()) % (LEVEL_MAX + 2),
                 members: program.byte().into(),
+                unheard: program.chunk().iter().map(|number| u16::from(number % 8)).collect(),
                 is_out_of_space: program.byte() % 2 == 1,
-            },
+                ..beacon(program.near(self.node.state().tip().height))
+            })),
             17 => Body::Refused { incarnation: program.near(self.incarnation), why: DropReason::OtherIncarnation },
             23 => {
                 let status = self.node.engine_status();
@@ -275,19 +277,7 @@ fn reply(program: &mut Program<'_>) -> Option<NodeReply> {
             index: program.byte().into(),
             duplicate: program.byte() & 1 == 0,
         }),
-        5 => {
-            // A response in which the holds exceed the balance would be rejected outright.
-            let free = i128::from(program.byte());
-            let held = i128::from(program.byte());
-            NodeReply::Balance(BalanceReply {
-                account: values::account(program).to_string(),
-                state: AccountState::new(Asset::NONE, 0).with_balance(free + held).encode(),
-                held,
-                pending: 0,
-                height: program.byte().into(),
-                local: program.byte() & 3 == 0,
-            })
-        }
+        5 => NodeReply::ReadIndex(ReadIndexReply { height: program.byte().into(), pending: program.byte().into() }),
         6 => NodeReply::Value(ValueReply { key: vec![program.byte() % 4], value: Vec::new(), height: 1 }),
         _ => {
             let kind = match program.byte() % 4 {

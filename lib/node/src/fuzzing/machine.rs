@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{Command, NodeQuery, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Balance, Block, Hash};
 use raftbank_log::{Expected, MemoryDisk};
@@ -196,7 +196,8 @@ impl Machine {
 
     /// Asserts that every client other than a watcher has its response.
     pub fn assert_all_answered(&self) {
-        let waiting = self.outstanding.values().find(|request| !matches!(request, NodeRequest::Watch(_)));
+        let waiting =
+            self.outstanding.values().find(|request| !matches!(request.command, Command::Node(NodeQuery::Watch(_))));
         assert!(waiting.is_none(), "n{} never answered {waiting:?}", self.id + 1);
     }
 }

@@ -1,6 +1,8 @@
 //! Generates client requests.
 
-use raftbank_api::{Interest, Many, NodeRequest};
+use raftbank_api::{
+    Command, Consistency, Interest, LeaderRequest, Many, NodeQuery, NodeRequest, Requests, StateQuery, Write,
+};
 use raftbank_ledger::{
     Account, Amount, Asset, Hash, LEVEL_MAX, MemberChange, MemberKey, Money, OVERDRAFT_UNLIMITED, Operation, Original,
     Request, SETTINGS_PREFIX, TIME_ZONE_KEY,
@@ -118,108 +120,124 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         255 => u32::MAX,
         byte => u32::from(byte) * 20,
     };
-    let local = kind & 64 != 0;
-    match kind % 16 {
-        0 if local => {
-            NodeRequest::WriteWithBalances { request: write(program).encode(), by: author(program), timeout_ms }
-        }
-        1 if local => {
-            NodeRequest::DryRun { request: write(program).encode(), by: author(program), height_min: program.near(0) }
-        }
-        2 | 3 if local => detailed(program, timeout_ms),
-        0..4 => NodeRequest::Write { request: write(program).encode(), by: author(program), timeout_ms },
-        4 => NodeRequest::Balance { account: account(program).to_string(), local, timeout_ms },
-        5 => NodeRequest::Accounts { local, timeout_ms },
-        6 => NodeRequest::Get { key: vec![program.byte() % 4], local, timeout_ms },
-        7 if local => NodeRequest::Status,
-        7 => NodeRequest::Watch(match (kind & 32, kind & 128) {
-            (0, 0) => Interest::Balances,
-            (0, _) => Interest::Blocks,
-            (_, 0) => Interest::Node,
-            _ => Interest::Messages,
-        }),
-        8 => NodeRequest::Find { id: id(program).to_string() },
-        9 => NodeRequest::Checkpoint { size_min: program.near(2), timeout_ms },
-        10 if local => match u32::from(program.byte()) % (LEVEL_MAX + 2) {
-            0 => NodeRequest::Upgrade,
-            level => NodeRequest::Finalize { id: id(program).to_string(), level, force: kind & 128 != 0, timeout_ms },
-        },
-        10 => NodeRequest::Diagnose,
-        11 => NodeRequest::WriteMany { requests: batch(program), by: author(program), timeout_ms },
-        12 => NodeRequest::Held {
-            account: local.then(|| account(program).to_string()),
-            after: (program.byte() % 2 == 1).then(|| (program.near(2_000), id(program).to_string())),
-        },
-        13 if local => {
-            let id = if program.byte() % 2 == 1 { id(program).to_string() } else { String::new() };
-            NodeRequest::Expired { after: (program.near(2_000), id), until_ms: program.near(3_000) }
-        }
-        13 => NodeRequest::HeldById { ids: (0..program.byte() % 4).map(|_| id(program).to_string()).collect() },
-        14 => match program.byte() % 6 {
-            0 => NodeRequest::Lead { node: name(program.byte() % 4).to_string(), timeout_ms },
-            1 => NodeRequest::Queue,
-            2 => NodeRequest::Returned { ids: (0..program.byte() % 4).map(|_| id(program).to_string()).collect() },
-            5 => NodeRequest::RefundTotals { ids: (0..program.byte() % 4).map(|_| id(program).to_string()).collect() },
-            3 => NodeRequest::Assets {
-                accounts: (0..program.byte() % 4).map(|_| account(program).to_string()).collect(),
-            },
-            _ => {
-                let after = (program.byte() % 2 == 1).then(|| vec![program.byte() % 4]);
-                NodeRequest::Keys { prefix: vec![0; usize::from(program.byte() % 2)], after, local, timeout_ms }
-            }
-        },
-        _ => {
-            let request = change(program).encode();
-            let by = author(program);
-            NodeRequest::ChangeMembers { request, by, force: local, timeout_ms }
-        }
+    let flag = kind & 64 != 0;
+    let command = match kind % 16 {
+        0..4 if flag => Command::Write(detailed(program)),
+        0..4 => Command::Write(Write { by: author(program), ..Write::one(write(program).encode()) }),
+        4 => Command::Write(Write { by: author(program), ..Write::many(batch(program)) }),
+        5 => Command::Write(Write { by: author(program), force: flag, ..Write::one(change(program).encode()) }),
+        6..11 => Command::Read(state_query(program).into(), consistency(program)),
+        11..13 => Command::Leader(leader_request(program)),
+        _ => Command::Node(node_query(program)),
+    };
+    NodeRequest { command, timeout_ms }
+}
+
+/// Returns a write with any of its options.
+fn detailed(program: &mut Program<'_>) -> Write {
+    let options = program.byte();
+    let requests = match options & 3 {
+        0 => Requests::Many(batch(program)),
+        _ => Requests::One(write(program).encode()),
+    };
+    Write {
+        requests,
+        by: author(program),
+        with_details: options & 12 != 0,
+        is_remainder: options & 16 != 0,
+        force: false,
+        unless: (options & 32 != 0).then(|| setting(program)),
+        dry_run: (options >= 192).then(|| consistency(program)),
     }
 }
 
-/// Returns one of the requests whose responses have effects, causes or settings.
-fn detailed(program: &mut Program<'_>, timeout_ms: u32) -> NodeRequest {
+fn consistency(program: &mut Program<'_>) -> Consistency {
+    match program.byte() % 4 {
+        0 | 1 => Consistency::Linearizable,
+        2 => Consistency::AtLeast(program.near(2)),
+        _ => Consistency::Local,
+    }
+}
+
+fn state_query(program: &mut Program<'_>) -> StateQuery {
     let kind = program.byte();
     let flag = kind & 128 != 0;
-    let request = write(program).encode();
-    let by = author(program);
-    match kind % 12 {
-        0 => NodeRequest::Execute { request, by, timeout_ms, is_remainder: flag },
-        1 => NodeRequest::ExecuteUnless { setting: setting(program), request, by, timeout_ms, is_remainder: flag },
-        2 => NodeRequest::WriteRemainder { request, by, timeout_ms },
-        3 => NodeRequest::ExecuteDryRun { request, by, height_min: program.near(0), is_remainder: flag },
-        4 => NodeRequest::ExplainedDryRun { request, by, height_min: program.near(0), is_remainder: flag },
-        5 => NodeRequest::ExecuteMany { requests: batch(program), by, timeout_ms },
-        6 => NodeRequest::ExecuteManyUnless { setting: setting(program), requests: batch(program), by, timeout_ms },
-        7 => NodeRequest::Account { account: account(program).to_string(), local: flag, timeout_ms },
-        8 => NodeRequest::Settings { after: flag.then(|| program.chunk().to_vec()) },
-        9 => NodeRequest::LeaderStatus { timeout_ms },
-        10 if flag => NodeRequest::CheckMembers { timeout_ms },
-        10 => NodeRequest::LeaderReport,
-        _ if kind >= 192 => NodeRequest::Survivor,
-        _ if flag => NodeRequest::Consensus { with_log: true },
-        _ => NodeRequest::Calendar,
+    match kind % 8 {
+        0 => StateQuery::Account { account: account(program).to_string(), with_metadata: flag },
+        1 => StateQuery::Height,
+        2 => StateQuery::Get(vec![program.byte() % 4]),
+        3 => StateQuery::Keys {
+            prefix: vec![0; usize::from(program.byte() % 2)],
+            after: flag.then(|| vec![program.byte() % 4]),
+        },
+        4 => StateQuery::OpenHolds {
+            account: flag.then(|| account(program).to_string()),
+            after: (program.byte() % 2 == 1).then(|| (program.near(2_000), id(program).to_string())),
+        },
+        5 => {
+            let id = if flag { id(program).to_string() } else { String::new() };
+            StateQuery::ExpiredHolds { after: (program.near(2_000), id), until_ms: program.near(3_000) }
+        }
+        6 => StateQuery::Ids((0..program.byte() % 4).map(|_| id(program).to_string()).collect()),
+        _ => StateQuery::Settings { after: flag.then(|| program.chunk().to_vec()) },
+    }
+}
+
+fn leader_request(program: &mut Program<'_>) -> LeaderRequest {
+    let kind = program.byte();
+    let flag = kind & 128 != 0;
+    match kind % 4 {
+        0 => LeaderRequest::ReadIndex { account: flag.then(|| account(program).to_string()) },
+        1 => LeaderRequest::Status { probes_disks: flag },
+        2 => LeaderRequest::Lead(name(program.byte() % 4).to_string()),
+        _ => LeaderRequest::Finalize {
+            id: id(program).to_string(),
+            level: 1 + u32::from(program.byte()) % (LEVEL_MAX + 1),
+        },
+    }
+}
+
+fn node_query(program: &mut Program<'_>) -> NodeQuery {
+    let kind = program.byte();
+    match kind % 7 {
+        0 => NodeQuery::Status { with_log: kind & 128 != 0 },
+        1 => NodeQuery::Diagnose,
+        2 => NodeQuery::Queue,
+        3 => NodeQuery::Upgrade,
+        4 => NodeQuery::Survivor,
+        5 => NodeQuery::Checkpoint { size_min: program.near(2) },
+        _ => {
+            let interests = [Interest::Balances, Interest::Blocks, Interest::Node, Interest::Messages];
+            NodeQuery::Watch(interests[usize::from(kind >> 6)])
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fmt::Debug;
     use std::mem::discriminant;
 
-    use raftbank_api::route::{Route, Routed};
+    use serde::de::DeserializeOwned;
 
-    use super::{Hash, NodeRequest, Program, request};
+    use super::{Hash, Program, leader_request, node_query, state_query};
 
-    #[test]
-    fn grammar_yields_every_request_that_the_node_serves() {
-        let bytes: Vec<_> = (0..5_000_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0).collect();
+    fn assert_complete<T: DeserializeOwned + Debug>(generate: fn(&mut Program<'_>) -> T) {
+        let bytes: Vec<_> = (0..100_u32).flat_map(|number| Hash::of(&[&number.to_be_bytes()]).0).collect();
         let mut program = Program(&bytes);
         let mut yielded = Vec::new();
         while !program.0.is_empty() {
-            yielded.push(discriminant(&request(&mut program)));
+            yielded.push(discriminant(&generate(&mut program)));
         }
-        for sample in raftbank_codec::hostile::each_variant::<NodeRequest>() {
-            let is_served = matches!(Routed::from(sample.clone()).route, Route::Leader(_) | Route::Local(_));
-            assert_eq!(yielded.contains(&discriminant(&sample)), is_served, "{sample:?}");
+        for sample in raftbank_codec::hostile::each_variant::<T>() {
+            assert!(yielded.contains(&discriminant(&sample)), "{sample:?}");
         }
+    }
+
+    #[test]
+    fn grammar_yields_every_request_that_the_node_serves() {
+        assert_complete(state_query);
+        assert_complete(leader_request);
+        assert_complete(node_query);
     }
 }

@@ -11,7 +11,7 @@ use crate::peers::table::Peer;
 use crate::rules;
 
 /// Signing a change takes a few round trips. It has stalled after this many election timeouts, but no sooner than
-/// [`SIGNING_MS_MIN`]. Two checkpoint intervals are added, because a leader of 0.5.0 waits for the next checkpoint.
+/// [`SIGNING_MS_MIN`]. Two checkpoint intervals are added, because the signatures are collected with those of a checkpoint.
 const SIGNING_ELECTIONS: u64 = 10;
 const SIGNING_MS_MIN: u64 = 10_000;
 

@@ -5,22 +5,8 @@
 use raftbank_api::Finding;
 use raftbank_api::consensus::{CHECK_LINK, describe_unlinked};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::VOTERS_MAX;
 
 use crate::node::Node;
-
-const UNHEARD_MARKER: &str = "unheard=";
-
-/// The words for a beacon's announcement, each after a space.
-pub(crate) fn announce_unheard(voters: &[NodeId]) -> String {
-    voters.iter().map(|id| format!(" {UNHEARD_MARKER}{}", id.0)).collect()
-}
-
-/// Reads what [`announce_unheard`] has written.
-pub(crate) fn announced_unheard(text: &str) -> Vec<NodeId> {
-    let numbers = text.split(' ').filter_map(|word| word.strip_prefix(UNHEARD_MARKER)?.parse().ok());
-    numbers.take(VOTERS_MAX).map(NodeId).collect()
-}
 
 impl Node {
     /// Whether a reachable peer has said that it does not hear `sender`.

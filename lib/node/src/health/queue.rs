@@ -1,10 +1,10 @@
 //! Lists the requests that wait at this node, for `bankctl queue`.
 
-use raftbank_api::{NodeReply, NodeRequest, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow, unpack};
+use raftbank_api::{NodeReply, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow, QueuedRequest, StateQuery, unpack};
 
 use crate::context::Context;
 use crate::node::Node;
-use crate::requests::kind::{Read, RequestKind};
+use crate::requests::kind::{LocalRead, Read, RequestKind};
 use crate::requests::tracked::{Origin, Stage, TrackedRequest};
 
 /// The most bytes of requests in one response, not counting the last request.
@@ -24,7 +24,7 @@ impl Node {
                 Origin::Peer { peer, .. } => self.cx.name(peer),
                 Origin::Client { .. } | Origin::Internal => self.cx.name(self.cx.id()),
             };
-            for request in requests(tracked, room, &self.cx) {
+            for request in requests(&tracked.kind, room) {
                 let place = place.clone();
                 let asked_at = asked_at.to_owned();
                 rows.push(QueueRow { request, asked_at, place, waited_ms: self.cx.since_ms(tracked.received_ms) });
@@ -48,22 +48,23 @@ fn wire_stage(tracked: &TrackedRequest, cx: &Context) -> Option<QueuePlace> {
 }
 
 /// Returns at most `room` rows for a request: one for each write of a batch.
-fn requests(tracked: &TrackedRequest, room: usize, cx: &Context) -> Vec<NodeRequest> {
-    let left_ms = tracked.deadline_ms.saturating_sub(cx.now_ms());
-    let timeout_ms = u32::try_from(left_ms).unwrap_or(u32::MAX);
-    match &tracked.kind {
-        _ if room == 0 => Vec::new(),
+fn requests(kind: &RequestKind, room: usize) -> Vec<QueuedRequest> {
+    let row = match kind {
+        _ if room == 0 => return Vec::new(),
         RequestKind::Batch(batch) => {
             let requests = unpack(batch.packed()).unwrap_or_default().into_iter().take(room);
-            let by = batch.author().map(ToString::to_string).unwrap_or_default();
-            let write = |request: &[u8]| NodeRequest::Write { request: request.to_vec(), by: by.clone(), timeout_ms };
-            requests.map(write).collect()
+            return requests.map(|request| QueuedRequest::Write(request.to_vec())).collect();
         }
-        // Clients of level 1 decode this response too, and do not know `Finalize` or the later reads.
-        RequestKind::Write { request, .. } if request.raises_level().is_some() => {
-            vec![NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms }]
+        RequestKind::Write { request, .. } => QueuedRequest::Write(request.encode()),
+        RequestKind::Read(Read::Local(LocalRead::Query(query))) => QueuedRequest::Read(query.clone()),
+        RequestKind::Read(Read::Index(Some(account))) => {
+            QueuedRequest::Read(StateQuery::Account { account: account.to_string(), with_metadata: false })
         }
-        RequestKind::Read(Read::Status | Read::Members) => vec![NodeRequest::Status],
-        kind => vec![kind.to_wire(timeout_ms)],
-    }
+        RequestKind::Read(Read::Index(None) | Read::Local(LocalRead::DryRun(_))) => {
+            QueuedRequest::Read(StateQuery::Height)
+        }
+        RequestKind::Read(Read::Status | Read::Members) => QueuedRequest::Status,
+        RequestKind::Read(Read::Leads(node)) => QueuedRequest::Lead(node.to_string()),
+    };
+    vec![row]
 }

@@ -12,7 +12,7 @@ use crate::message::DropReason;
 use crate::node::Node;
 
 impl Node {
-    pub(crate) fn status(&self) -> StatusReply {
+    pub(crate) fn status(&self, with_log: bool) -> StatusReply {
         let state = self.chain.state();
         let engine = self.engine.status();
         StatusReply {
@@ -35,6 +35,7 @@ impl Node {
             incarnation: self.cx.config().incarnation,
             software: self.cx.config().software.clone(),
             uptime_ms: self.cx.uptime_ms(),
+            consensus: self.consensus_view(with_log),
         }
     }
 
@@ -97,7 +98,7 @@ impl Node {
             reachable: self.peers.is_reachable(id, &self.cx),
             height: peer.height,
             clock_offset_ms: peer.clock_offset_ms(&self.cx),
-            software: peer.software.as_ref().map(|software| software.name.clone()),
+            software: peer.software.clone(),
             heard_ms: peer.last_heard_ms.map(|heard_ms| self.cx.since_ms(heard_ms)),
             incarnation: self.peers.incarnation(id),
             refused: peer.last_drop.map(|(why, then_ms)| describe(why, then_ms)),

@@ -9,7 +9,7 @@ use crate::node::Node;
 
 impl Node {
     pub(crate) fn survivor_report(&self) -> SurvivorReport {
-        let status = self.status();
+        let status = self.status(false);
         let live: Vec<_> = self.peers.live(&self.cx).map(|(id, _)| id).collect();
         let mut peers = Vec::new();
         for (number, member) in self.cx.members().iter() {

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_consensus::{Index, NodeId};
 
-use crate::requests::tracked::Ticket;
-
 /// The shortest interval between two samples of the log, and so the precision of a short lag.
 const SAMPLE_MS: u64 = 100;
 /// The most samples. The newer half always keeps its precision, and covers far more than the lag that is allowed.
@@ -25,8 +23,6 @@ pub(crate) struct MemberMonitor {
     answers: BTreeMap<NodeId, ProbeAnswers>,
     /// When the leader last sampled its log and judged its members.
     pub reviewed_ms: u64,
-    /// The requests for a report that wait for a probe.
-    pub checks: Vec<(Ticket, Probe)>,
     /// The report that was last sent to the followers.
     pub published: Option<LeaderReport>,
 }
@@ -63,7 +59,6 @@ impl MemberMonitor {
             probe_number: 0,
             answers: BTreeMap::new(),
             reviewed_ms: now_ms,
-            checks: Vec::new(),
             published: None,
         }
     }

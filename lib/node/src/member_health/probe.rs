@@ -1,18 +1,16 @@
 //! Disk probes: fresh proof that a member can still store records, without a record.
 //!
 //! The leader asks every member to rewrite a few bytes and sync them. That succeeds on a full disk, so the answer also
-//! says whether there is space. A member before 0.9.0 is not asked, and is judged by the records alone.
+//! says whether there is space.
 
 use raftbank_api::member_health::Condition;
 use raftbank_consensus::{NodeId, Term};
 
+use crate::inquiries::{Progress, Question, Requester};
 use crate::member_health::monitor::Probe;
 use crate::message::Body;
 use crate::node::Node;
 use crate::requests::tracked::Ticket;
-
-/// The most requests for a report that wait for a probe at a time.
-const WAITING_MAX: usize = 16;
 
 impl Node {
     /// On the leader: starts a probe of all members.
@@ -36,15 +34,10 @@ impl Node {
             if monitor.has_answered(id, number) || !self.peers.is_reachable(id, &self.cx) {
                 continue;
             }
-            match self.peers.get(id) {
-                None => self.writer.probe(id, term, number, &mut self.cx),
-                Some(peer) if peer.answers_probes => self.cx.send(id, Body::Probe { term, number }),
-                Some(peer) if peer.software.is_some() => {
-                    monitor.answered(id, number);
-                    continue;
-                }
-                // Its first beacon will tell which kind it is.
-                Some(_) => continue,
+            if id == self.cx.id() {
+                self.writer.probe(id, term, number, &mut self.cx);
+            } else {
+                self.cx.send(id, Body::Probe { term, number });
             }
             monitor.asked(id, now_ms);
         }
@@ -70,8 +63,7 @@ impl Node {
             && term == self.leadership.term()
         {
             monitor.answered(from, number);
-            self.advance_signer_checks();
-            self.advance_member_checks();
+            self.advance_inquiries();
         }
     }
 
@@ -88,29 +80,16 @@ impl Node {
     /// On the leader: holds a request for the report back until a probe has shown which members work.
     pub(crate) fn begin_member_check(&mut self, ticket: Ticket) {
         let probe = self.begin_probe();
-        match &mut self.monitor {
-            Some(monitor) if monitor.checks.len() < WAITING_MAX => monitor.checks.push((ticket, probe)),
-            _ => {
-                let message = "too many checks of the members are in flight; retry shortly";
-                self.tracker.decline(ticket, "overloaded", message, &mut self.cx);
-            }
-        }
+        self.inquire(Requester::Tracked(ticket), Question::Disks(probe));
     }
 
-    /// Serves the requests for which every member has either passed the probe, or failed for certain.
-    pub(super) fn advance_member_checks(&mut self) {
-        let Some(monitor) = &mut self.monitor else { return };
-        let mut waiting = Vec::new();
-        for (ticket, probe) in std::mem::take(&mut monitor.checks) {
-            let is_decided = |id: NodeId| self.has_passed(id, probe) || self.has_failed(id);
-            if self.cx.members().iter().all(|(number, _)| is_decided(NodeId(number))) {
-                self.reads.add(ticket);
-            } else if self.tracker.get(ticket).is_some() {
-                waiting.push((ticket, probe));
-            }
+    /// Serves that request once every member has either passed the probe, or failed for certain.
+    pub(crate) fn conclude_probe(&mut self, ticket: Ticket, probe: Probe) -> Progress {
+        let is_decided = |id: NodeId| self.has_passed(id, probe) || self.has_failed(id);
+        if !self.cx.members().iter().all(|(number, _)| is_decided(NodeId(number))) {
+            return Progress::Waiting;
         }
-        if let Some(monitor) = &mut self.monitor {
-            monitor.checks = waiting;
-        }
+        self.reads.add(ticket);
+        Progress::Concluded
     }
 }

@@ -149,7 +149,6 @@ impl Node {
         monitor.sample(self.engine.status().last_index, self.cx.now_ms());
         // Frames get lost, so the probe is repeated until it is answered.
         self.send_probes();
-        self.advance_member_checks();
         self.publish_report();
     }
 
@@ -162,10 +161,8 @@ impl Node {
             return;
         }
         // A silent member may still hear its leader, and would take that for a working cluster.
-        for (id, peer) in self.peers.all() {
-            if peer.answers_probes {
-                self.cx.send(id, Body::Report(report.clone()));
-            }
+        for (id, _) in self.peers.all() {
+            self.cx.send(id, Body::Report(report.clone()));
         }
         monitor.published = Some(report);
     }

@@ -62,15 +62,8 @@ impl Node {
             limit: None,
         };
         let kind = RequestKind::Write { request, force: false };
-        let parsed = ParsedRequest {
-            kind,
-            bytes: 0,
-            local: false,
-            details: None,
-            is_remainder: false,
-            unless: None,
-            timeout_ms: TIMEOUT_MS,
-        };
+        let parsed =
+            ParsedRequest { kind, bytes: 0, details: None, is_remainder: false, unless: None, timeout_ms: TIMEOUT_MS };
         let ticket = self.tracker.add(parsed, Origin::Internal, self.chain.height(), &self.cx);
         self.route(ticket);
     }

@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //!
-//! - The leader's refusals are not recorded. The request id stays free, and older binaries never see the request.
+//! - The leader's refusals are not recorded. The request id stays free.
 //! - Unless forced, the voters change only if a quorum of them has just shown that it can sign the change.
 //! - Unless forced, a quorum of the resulting voters has just shown that it works, and so has a member that is promoted.
 //! - Neither quorum includes a member that is out of disk space, unless the change is needed to get rid of that member.

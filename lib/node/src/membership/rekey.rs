@@ -1,9 +1,10 @@
 //! Before the leader accepts a key rotation, the member must prove that it holds the new key.
 //!
-//! The proof is a signature of a chain head, requested with `HaveHead`, which nodes of every release answer with any
-//! key that they hold. A node that lacks the key stays silent, so the leader also requests a signature with the listed
+//! The proof is a signature of a chain head, requested with `HaveHead`, which a node answers with any
+//! key that it holds. A node that lacks the key stays silent, so the leader also requests a signature with the listed
 //! key: getting only that one distinguishes a missing key from a lost frame.
 
+use crate::inquiries::{Progress, Question};
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Member, MemberChange, MemberKey};
@@ -13,8 +14,6 @@ use crate::message::Body;
 use crate::node::Node;
 use crate::requests::tracked::Ticket;
 
-/// The most rotations that wait for a proof at a time.
-const WAITING_MAX: usize = 16;
 /// A member lacks the new key once it has answered this many challenges with the listed key only.
 const MISSES_MAX: u32 = 3;
 
@@ -25,31 +24,22 @@ impl Node {
         let members = self.chain.state().members();
         let (number, member) = members.named(name)?;
         members.iter().all(|(_, member)| member.key != *key).then(|| KeyCheck {
-            ticket,
             id: NodeId(number),
             rekeyed: Member { key: *key, ..member.clone() },
             listed: member.key,
-            since_ms: self.cx.now_ms(),
-            challenged_ms: None,
             unanswered: None,
             misses: 0,
             is_proven: NodeId(number) == self.cx.id() && self.cx.has_key(key),
         })
     }
 
-    pub(crate) fn begin_key_check(&mut self, check: KeyCheck) {
-        if self.key_checks.len() == WAITING_MAX {
-            let message = "too many key rotations are in flight; retry shortly";
-            self.tracker.decline(check.ticket, "overloaded", message, &mut self.cx);
-            return;
-        }
-        self.key_checks.push(check);
-        self.advance_key_checks();
-    }
-
     /// Handles a member's signature of a chain head.
     pub(crate) fn key_proof_received(&mut self, from: NodeId, size: u64, key: MemberKey, signature: &[u8]) {
-        for check in self.key_checks.iter_mut().filter(|check| check.id == from) {
+        for inquiry in &mut self.inquiries {
+            let Question::Key(check) = &mut inquiry.question else { continue };
+            if check.id != from {
+                continue;
+            }
             if key == check.rekeyed.key {
                 let signed = self.checkpoints.own_head(size, &self.cx).zip(self.cx.verifier(&check.rekeyed));
                 check.is_proven |= signed.is_some_and(|(head, verifier)| verifier.verify(&head.text(), signature));
@@ -58,29 +48,24 @@ impl Node {
                 check.misses += 1;
             }
         }
-        self.advance_key_checks();
     }
 
-    /// Passes on or refuses the rotations that are decided, and repeats the other challenges.
-    pub(crate) fn advance_key_checks(&mut self) {
-        for mut check in std::mem::take(&mut self.key_checks) {
-            let Some(tracked) = self.tracker.get(check.ticket) else { continue };
-            // The client must get the verdict before its deadline.
-            let timeout_ms =
-                key_check_timeout_ms(&self.cx).min(tracked.deadline_ms.saturating_sub(tracked.received_ms) * 2 / 3);
-            match self.verdict(&check, timeout_ms) {
-                Some(Ok(())) => self.begin_signer_check(check.ticket),
-                Some(Err(error)) => _ = self.tracker.finish(check.ticket, error.into(), &mut self.cx),
-                None => {
-                    self.challenge(&mut check);
-                    self.key_checks.push(check);
-                }
-            }
+    /// Passes on or refuses a rotation, if it is decided.
+    pub(crate) fn conclude_rekey(&mut self, ticket: Ticket, check: &KeyCheck, since_ms: u64) -> Progress {
+        let Some(tracked) = self.tracker.get(ticket) else { return Progress::Concluded };
+        // The client must get the verdict before its deadline.
+        let available_ms = tracked.deadline_ms.saturating_sub(tracked.received_ms);
+        let timeout_ms = key_check_timeout_ms(&self.cx).min(available_ms * 2 / 3);
+        match self.verdict(check, self.cx.since_ms(since_ms), timeout_ms) {
+            Some(Ok(())) => self.begin_signer_check(ticket),
+            Some(Err(error)) => _ = self.tracker.finish(ticket, error.into(), &mut self.cx),
+            None => return Progress::Waiting,
         }
+        Progress::Concluded
     }
 
     /// Returns `None` while the member may still respond.
-    fn verdict(&self, check: &KeyCheck, timeout_ms: u64) -> Option<Result<(), ApiError>> {
+    fn verdict(&self, check: &KeyCheck, waited_ms: u64, timeout_ms: u64) -> Option<Result<(), ApiError>> {
         let name = &check.rekeyed.name;
         let key = check.rekeyed.key;
         let refused = |code, message: String| Some(Err(ApiError::new(FailKind::Refused, code, message)));
@@ -94,7 +79,6 @@ impl Node {
             );
             return refused("member_running", message);
         }
-        let waited_ms = self.cx.since_ms(check.since_ms);
         if self.peers.is_reachable(check.id, &self.cx) {
             let message = format!(
                 "{name} is running but has not shown that it holds this key, so it might be locked out. Retry once \
@@ -110,15 +94,10 @@ impl Node {
         }
     }
 
-    /// Sends the challenge once per heartbeat, because frames get lost.
-    fn challenge(&mut self, check: &mut KeyCheck) {
-        if check.challenged_ms.is_some_and(|challenged_ms| self.cx.since_ms(challenged_ms) < self.cx.heartbeat_ms()) {
-            return;
-        }
+    pub(crate) fn challenge_key(&mut self, check: &mut KeyCheck) {
         // A member signs only heads of its own chain, and under load it is always a little behind.
         let height = self.peers.get(check.id).map_or(0, |peer| peer.height).min(self.chain.height());
         let Some(head) = self.checkpoints.own_head(height + 1, &self.cx) else { return };
-        check.challenged_ms = Some(self.cx.now_ms());
         check.unanswered = Some(head.size);
         for key in [check.rekeyed.key, check.listed] {
             self.cx.send(check.id, Body::HaveHead { size: head.size, root: head.root.0, key: key.0 });

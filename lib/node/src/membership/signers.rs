@@ -3,77 +3,76 @@
 //!
 //! The resulting voters commit a change, so it can commit although the previous ones will never sign it. That a member
 //! was heard from recently is not enough: it may have died since, have stopped applying blocks, or lack its key. So
-//! each signs a current head, requested with `HaveHead`, which nodes of every release answer.
+//! each signs a current head, requested with `HaveHead`.
 //!
 //! A needed voter that is lost for good after this check still leaves the change unsigned. Only signing before the
 //! commit would close that gap, and that needs a new block format.
+
+use std::collections::BTreeSet;
 
 use raftbank_api::ApiError;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{MemberChange, MemberKey, MemberRole};
 
+use crate::inquiries::{Progress, Question, Requester};
 use crate::membership::signer_check::{SignerCheck, signer_timeout_ms};
 use crate::message::Body;
 use crate::node::Node;
 use crate::requests::tracked::{Origin, Ticket};
 use crate::rules;
 
-/// The most changes that wait for their signers at a time.
-const WAITING_MAX: usize = 16;
-
 impl Node {
     /// Queues an unforced membership change once it is known to be safe, or refuses it.
     pub(crate) fn begin_signer_check(&mut self, ticket: Ticket) {
-        if self.signer_checks.len() == WAITING_MAX {
-            let message = "too many membership changes are in flight; retry shortly";
-            self.tracker.decline(ticket, "overloaded", message, &mut self.cx);
-            return;
+        // A new leader may not have applied the latest member list yet. It routes the request again when it has.
+        if !self.leadership.is_serving() {
+            return self.tracker.set_waiting(ticket);
         }
-        self.signer_checks.push(SignerCheck::new(ticket, self.cx.now_ms(), self.chain.height()));
-        self.advance_signer_checks();
+        let promoted = match self.unforced_change(ticket) {
+            Some(MemberChange::Promote { number }) => Some(NodeId(*number)),
+            _ => None,
+        };
+        let check = SignerCheck { promoted, height: self.chain.height(), confirmed: BTreeSet::new(), probe: None };
+        self.inquire(Requester::Tracked(ticket), Question::Signers(check));
     }
 
     /// Handles a member's signature of a chain head.
     pub(crate) fn signer_responded(&mut self, from: NodeId, size: u64, key: MemberKey, signature: &[u8]) {
         let Some(member) = self.chain.state().members().get(from.0).filter(|member| member.key == key) else { return };
-        let is_awaited = |check: &&mut SignerCheck| size > check.height && !check.confirmed.contains(&from);
-        for check in self.signer_checks.iter_mut().filter(is_awaited) {
+        for inquiry in &mut self.inquiries {
+            let Question::Signers(check) = &mut inquiry.question else { continue };
+            if size <= check.height || check.confirmed.contains(&from) {
+                continue;
+            }
             let signed = self.checkpoints.own_head(size, &self.cx).zip(self.cx.verifier(member));
             if signed.is_some_and(|(head, verifier)| verifier.verify(&head.text(), signature)) {
                 check.confirmed.insert(from);
             }
         }
-        self.advance_signer_checks();
     }
 
-    /// Queues or refuses the changes that are decided, and repeats the other challenges.
-    pub(crate) fn advance_signer_checks(&mut self) {
-        for mut check in std::mem::take(&mut self.signer_checks) {
-            let Some(change) = self.unforced_change(check.ticket) else { continue };
-            // A new leader may not have applied the latest member list yet.
-            if !self.leadership.is_serving() {
-                self.signer_checks.push(SignerCheck::new(check.ticket, self.cx.now_ms(), self.chain.height()));
-                continue;
-            }
-            // An operator's change may have overtaken a promotion, which must not hold up that change's signatures.
-            let is_own = self.tracker.get(check.ticket).is_some_and(|tracked| tracked.origin == Origin::Internal);
-            if is_own && self.chain.state().members().with(change).is_err() {
-                self.tracker.return_to_sender(check.ticket, &mut self.cx);
-                continue;
-            }
-            match self.signer_verdict(&check, change) {
-                Some(Ok(())) => self.batcher.queue(check.ticket, &self.tracker),
-                Some(Err(error)) => _ = self.tracker.finish(check.ticket, error.into(), &mut self.cx),
-                None => {
-                    self.challenge_signers(&mut check);
-                    self.signer_checks.push(check);
-                }
-            }
+    /// Queues or refuses a change, if it is decided.
+    pub(crate) fn conclude_change(&mut self, ticket: Ticket, check: &SignerCheck, since_ms: u64) -> Progress {
+        let (Some(tracked), Some(change)) = (self.tracker.get(ticket), self.unforced_change(ticket)) else {
+            return Progress::Concluded;
+        };
+        // An operator's change may have overtaken a promotion, which must not hold up that change's signatures.
+        if tracked.origin == Origin::Internal && self.chain.state().members().with(change).is_err() {
+            self.tracker.return_to_sender(ticket, &mut self.cx);
+            return Progress::Concluded;
         }
+        // The client must get the verdict before its deadline.
+        let timeout_ms = signer_timeout_ms(&self.cx).min(tracked.deadline_ms.saturating_sub(since_ms) * 2 / 3);
+        match self.signer_verdict(check, change, self.cx.since_ms(since_ms) >= timeout_ms) {
+            Some(Ok(())) => self.batcher.queue(ticket, &self.tracker),
+            Some(Err(error)) => _ = self.tracker.finish(ticket, error.into(), &mut self.cx),
+            None => return Progress::Waiting,
+        }
+        Progress::Concluded
     }
 
     /// Returns `None` while the missing members may still respond.
-    fn signer_verdict(&self, check: &SignerCheck, change: &MemberChange) -> Option<Result<(), ApiError>> {
+    fn signer_verdict(&self, check: &SignerCheck, change: &MemberChange, is_due: bool) -> Option<Result<(), ApiError>> {
         if let Some(error) = self.membership_refusal(change) {
             return Some(Err(error));
         }
@@ -88,10 +87,7 @@ impl Node {
             .or_else(|| self.quorum_refusal(change, is_ready, can_sign))
             .or_else(|| self.succession_refusal(change, is_ready));
         let Some(error) = refusal else { return Some(Ok(())) };
-        // The client must get the verdict before its deadline.
-        let available_ms = self.tracker.get(check.ticket)?.deadline_ms.saturating_sub(check.since_ms);
-        let timeout_ms = signer_timeout_ms(&self.cx).min(available_ms * 2 / 3);
-        (self.cx.since_ms(check.since_ms) >= timeout_ms).then_some(Err(error))
+        is_due.then_some(Err(error))
     }
 
     /// Returns whether a change may rely on a voter that is out of space, because that voter could otherwise never
@@ -105,19 +101,13 @@ impl Node {
         }
     }
 
-    /// Sends the challenges once per heartbeat, because frames get lost.
-    fn challenge_signers(&mut self, check: &mut SignerCheck) {
-        if check.challenged_ms.is_some_and(|challenged_ms| self.cx.since_ms(challenged_ms) < self.cx.heartbeat_ms()) {
-            return;
-        }
-        check.challenged_ms = Some(self.cx.now_ms());
+    pub(crate) fn challenge_signers(&mut self, check: &mut SignerCheck) {
         if check.probe.is_none() {
             check.probe = Some(self.begin_probe());
         }
-        let change = self.unforced_change(check.ticket).cloned();
         for (number, member) in self.chain.state().members().iter() {
             let id = NodeId(number);
-            let is_promoted = change == Some(MemberChange::Promote { number });
+            let is_promoted = check.promoted == Some(id);
             let is_awaited = (member.role != MemberRole::Learner || is_promoted) && !check.confirmed.contains(&id);
             let Some(peer) = self.peers.get(id).filter(|_| is_awaited) else { continue };
             // A member that has restarted remembers no root from before that.

@@ -1,6 +1,5 @@
 //! Validates and dispatches peer messages, and reacts to changes in connectivity.
 
-use raftbank_api::ApiError;
 use raftbank_consensus::{Input, Message, NodeId};
 use raftbank_ledger::{Hash, MemberKey};
 use raftbank_log::Batch;
@@ -27,10 +26,6 @@ impl Node {
                 let batch = Batch { peers: vec![(from, incarnation)], ..Batch::default() };
                 self.writer.write(batch, SyncWaiter::Peer { peer: from, incarnation }, &mut self.cx);
             }
-            Some(Inbound::Unsupported(call)) => {
-                let error = ApiError::unsupported(&self.cx.config().software);
-                self.cx.respond_to_peer(from, call, Some(error.into()));
-            }
             None => {}
         }
     }
@@ -45,13 +40,14 @@ impl Node {
             // The peer would combine the response with its own chain, which may be another. It will retry.
             Body::Forward { call, .. } if !is_trusted => cx.respond_to_peer(from, call, None),
             Body::SignHead { .. } | Body::Head { .. } if !is_trusted => {}
-            Body::Consensus(message) | Body::ConsensusAt { message, .. } => self.receive_consensus(from, message),
+            Body::Consensus { message, .. } => self.receive_consensus(from, message),
             Body::Forward { call, request } => self.forwarded(from, call, request),
             Body::Answer { call, reply } => {
                 self.tracker.peer_responded(from, call, reply, self.chain.state(), cx);
                 if self.tracker.is_decided_by_peer(call.ticket) {
                     self.look_up_request(call.ticket);
                 }
+                self.serve_reads();
             }
             Body::Proposed { index, term, inclusions } => self.tracker.proposal_announced(index, term, inclusions, cx),
             Body::SignHead { size, root, key } => {
@@ -65,20 +61,19 @@ impl Node {
                 }
                 self.key_proof_received(from, size, MemberKey(key), &signature);
                 self.signer_responded(from, size, MemberKey(key), &signature);
+                self.advance_inquiries();
                 self.checkpoints.add_signature(size, key, &signature, &mut self.cx);
             }
             Body::Head { note } => {
                 let claim = self.checkpoints.receive(from, &note, self.chain.state().members(), cx);
                 self.impossible(from, claim);
             }
-            Body::Beacon { members, .. } => {
-                if members < cx.members().version() {
+            Body::Beacon(beacon) => {
+                if beacon.members < cx.members().version() {
                     let list = cx.members().encode();
                     cx.send(from, Body::Members { list });
                 }
-                if self.peers.level(from) >= Some(3) {
-                    self.relay_reports.repeat(from, cx);
-                }
+                self.relay_reports.repeat(from, cx);
             }
             Body::Relays(report) => self.relay_reports.receive(from, report, cx),
             Body::Promises { incarnation, yours, own } => {
@@ -93,11 +88,8 @@ impl Node {
                     self.peers.members_changed(cx);
                 }
             }
-            Body::Survey { asked_ms } => self.survey.respond(from, asked_ms, cx),
-            Body::Surveyed { asked_ms, level, old_clients } => {
-                self.survey.record(from, asked_ms, level, old_clients, cx);
-                self.conclude_surveys();
-            }
+            Body::Survey { asked_ms } => cx.send(from, Body::Surveyed { asked_ms, level: cx.config().level_max }),
+            Body::Surveyed { asked_ms, level } => self.survey_answered(from, asked_ms, level),
             Body::Report(report) => self.report_received(from, report),
             Body::Probe { term, number } => self.probe_received(from, term, number),
             Body::Probed { term, number, .. } => self.probe_answered(from, term, number),

@@ -1,20 +1,17 @@
 //! The table of peers: incarnations, liveness, relays and dropped messages.
 
+use raftbank_ledger::VOTERS_MAX;
 use std::collections::BTreeMap;
 
-use raftbank_api::RelayConnection;
 use raftbank_api::consensus::Standing;
-use raftbank_api::software::Software;
 use raftbank_api::survivor::LogEnd;
+use raftbank_api::{RelayConnection, SOFTWARE_BYTES_MAX, printable};
 use raftbank_consensus::NodeId;
 
 use crate::context::Context;
 use crate::fencing::state::PromiseCheck;
 use crate::forks::state::Comparison;
-use crate::health::one_way::announced_unheard;
-use crate::message::{
-    ANSWERS_PROBES, Body, CHECKS_PROMISES, CallId, DropReason, Envelope, PROBES_LEVEL, PROMISES_LEVEL,
-};
+use crate::message::{Beacon, Body, DropReason, Envelope};
 use crate::rules;
 
 #[derive(Debug, Default)]
@@ -36,9 +33,9 @@ pub(crate) struct Peer {
     /// Its wall clock as of its last message.
     pub wall_ms: u64,
     /// Its program as of its last beacon.
-    pub software: Option<Software>,
-    /// Whether it answers disk probes and reads the leader's report, as of its last beacon.
-    pub answers_probes: bool,
+    pub software: Option<String>,
+    /// The highest feature level that its program supports.
+    level_max: Option<u32>,
     /// A feature level that it requires and this node does not support, and when it last did.
     pub needs_level: Option<(u32, u64)>,
     /// Like `heard_ms`, but never cleared.
@@ -60,6 +57,16 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
+    fn read_beacon(&mut self, beacon: &Beacon, cx: &Context) {
+        self.height = beacon.standing.height;
+        self.standing = Some((beacon.standing, cx.now_ms()));
+        self.log_end = beacon.log_end;
+        self.unheard = beacon.unheard.iter().take(VOTERS_MAX).copied().map(NodeId).collect();
+        self.is_out_of_space = beacon.is_out_of_space;
+        self.software = Some(printable(&beacon.software, SOFTWARE_BYTES_MAX));
+        self.level_max = Some(beacon.level_max);
+    }
+
     fn disconnected(&mut self) {
         self.heard_ms = None;
         self.was_disconnected = true;
@@ -87,8 +94,6 @@ pub(crate) enum Inbound {
     Message(Body),
     /// The first contact with a peer, whose incarnation must be stored before its messages are accepted.
     NewIncarnation { incarnation: u64 },
-    /// The peer has forwarded a request that this build does not know.
-    Unsupported(CallId),
 }
 
 #[derive(Debug)]
@@ -151,7 +156,7 @@ impl Peers {
 
     /// Returns whether this node may take a peer's consensus messages, and forward requests to it.
     pub fn works_with(&self, id: NodeId) -> bool {
-        let is_cleared = |peer: &Peer| rules::is_cleared_by(peer.promises.is_supported, peer.promises.has_passed);
+        let is_cleared = |peer: &Peer| rules::is_cleared_by(peer.promises.has_passed);
         !self.is_suspended && self.get(id).is_some_and(is_cleared)
     }
 
@@ -179,7 +184,7 @@ impl Peers {
 
     /// Returns the highest feature level that a peer supports, if it has sent a beacon.
     pub fn level(&self, id: NodeId) -> Option<u32> {
-        Some(self.get(id)?.software.as_ref()?.level)
+        self.get(id)?.level_max
     }
 
     /// Returns the live peers that support the cluster's feature level, and have no other chain.
@@ -223,20 +228,16 @@ impl Peers {
         let peer = self.all.get_mut(&from)?;
         let Envelope { incarnation, wall_ms, body } = match Envelope::decode(frame) {
             Ok(envelope) => envelope,
-            // A later version has added the variant, which is not the peer's fault.
-            Err(error) if error.is_unknown_variant() => {
-                return Envelope::forwarded_call(frame).map(Inbound::Unsupported);
-            }
             Err(error) => {
                 self.record_drop(from, DropReason::Unreadable, cx);
                 cx.warn(format!("a frame from {} was dropped: {error}", cx.name(from)));
                 return None;
             }
         };
-        if body.level() > cx.config().level_max {
-            if let Body::ConsensusAt { level, .. } = body {
-                peer.needs_level = Some((level, cx.now_ms()));
-            }
+        if let Body::Consensus { level, .. } = body
+            && level > cx.config().level_max
+        {
+            peer.needs_level = Some((level, cx.now_ms()));
             return None;
         }
         if let Body::Refused { incarnation, why } = body {
@@ -264,24 +265,12 @@ impl Peers {
         peer.last_heard_ms = Some(cx.now_ms());
         peer.wall_ms = wall_ms;
         peer.last_drop = None;
-        if let Body::Beacon { is_out_of_space, .. } | Body::Probed { is_out_of_space, .. } = body {
-            peer.is_out_of_space = is_out_of_space;
-        }
-        if let Body::Beacon { height, software, .. } = &body {
-            peer.height = *height;
-            peer.standing = Standing::announced(software, *height).map(|standing| (standing, cx.now_ms()));
-            peer.log_end = LogEnd::announced(software, *height);
-            peer.unheard = announced_unheard(software);
-            peer.software = Some(Software::parse(software));
-            peer.answers_probes =
-                cx.config().level_max >= PROBES_LEVEL && software.split(' ').any(|word| word == ANSWERS_PROBES);
-            let is_announced = software.split(' ').any(|word| word == CHECKS_PROMISES);
-            peer.promises.is_supported = Some(is_announced && cx.config().level_max >= PROMISES_LEVEL);
-            peer.comparison.is_supported = Some(peer.standing.is_some() && cx.config().level_max >= PROMISES_LEVEL);
-        }
-        // The peer may have been upgraded since the last beacon that arrived.
-        if let (Body::ConsensusAt { level, .. }, Some(software)) = (&body, &mut peer.software) {
-            software.level = software.level.max(*level);
+        match &body {
+            Body::Beacon(beacon) => peer.read_beacon(beacon, cx),
+            Body::Probed { is_out_of_space, .. } => peer.is_out_of_space = *is_out_of_space,
+            // The peer may have been upgraded since the last beacon that arrived.
+            Body::Consensus { level, .. } => peer.level_max = peer.level_max.map(|known| known.max(*level)),
+            _ => {}
         }
         Some(Inbound::Message(body))
     }

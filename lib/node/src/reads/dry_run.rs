@@ -2,45 +2,32 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::route::{EncodedWrite, LeaderRequest};
-use raftbank_api::{
-    ApiError, BalanceAfter, ExecutedReply, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED, WriteOutcome,
-};
+use raftbank_api::{BalanceAfter, ExecutedReply, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED, WriteOutcome};
 use raftbank_ledger::{Account, Adjustments, Fetched, Request};
 
-use crate::archive::lookups::{DryRun, IdQuery};
+use crate::archive::lookups::IdQuery;
 use crate::node::Node;
 use crate::reads::refusals::cause;
 use crate::requests::details::holds_behind;
-use crate::requests::kind::level_too_low;
-use crate::requests::parse::ParsedRequest;
+use crate::requests::kind::{DryRun, level_too_low};
 use crate::requests::responses::{affected_accounts, balances, decided};
 
 impl Node {
-    /// Starts a dry run, after the same checks as for the `write` itself.
-    pub(crate) fn begin_dry_run(&mut self, token: u64, write: EncodedWrite, is_explained: bool) {
-        let wants_all = write.wants_all;
-        let write = LeaderRequest::Write { write, balances: false, timeout_ms: 0 };
-        let checked = ParsedRequest::parse(write).and_then(|ParsedRequest { kind, is_remainder, .. }| {
-            let needed = kind.level();
-            let level = self.chain.state().level();
-            if needed > level {
-                return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, level_too_low(needed, level)));
-            }
-            let accounts = self.chain.state().account_count();
-            if kind.attests() {
-                let is_admitted = self.batcher.attestations.admits_dry_run(self.cx.now_ms(), accounts);
-                if !is_admitted {
-                    let message = "this node has just summed all accounts for another dry run; retry shortly";
-                    return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
-                }
-            }
-            Ok(DryRun { kind, is_remainder, is_explained, wants_all })
-        });
-        match checked {
-            Ok(run) => self.dry_run(token, Box::new(run)),
-            Err(error) => self.cx.reply(token, error.into()),
+    /// Starts a dry run, after the same checks as for the write itself.
+    pub(crate) fn begin_dry_run(&mut self, token: u64, run: Box<DryRun>) {
+        let state = self.chain.state();
+        let needed = run.kind.level();
+        if needed > state.level() {
+            return self.cx.fail(token, FailKind::Refused, UPGRADE_REQUIRED, &level_too_low(needed, state.level()));
         }
+        if run.kind.attests() {
+            let is_admitted = self.batcher.attestations.admits_dry_run(self.cx.now_ms(), state.account_count());
+            if !is_admitted {
+                let message = "this node has just summed all accounts for another dry run; retry shortly";
+                return self.cx.fail(token, FailKind::NotExecuted, "overloaded", message);
+            }
+        }
+        self.dry_run(token, run);
     }
 
     pub(crate) fn dry_run(&mut self, token: u64, run: Box<DryRun>) {
@@ -51,7 +38,7 @@ impl Node {
     /// `fetched` must cover the request.
     pub(crate) fn answer_dry_run(&self, run: DryRun, fetched: &Fetched) -> NodeReply {
         let state = self.chain.state();
-        let DryRun { kind, is_remainder, is_explained, wants_all } = run;
+        let DryRun { kind, is_remainder } = run;
         let kind = &kind;
         let remainders = is_remainder.then_some(0);
         let time_ms = self.expected_clock_ms();
@@ -69,17 +56,13 @@ impl Node {
         let is_committed = written.outcome == WriteOutcome::Committed;
         let accounts = if is_committed { affected_accounts(request, state, fetched) } else { Default::default() };
         let cause = executed.blames.first().map_or_else(RefusalCause::default, |(_, blame)| cause(blame));
-        let reply = |entry: Vec<u8>, balances| match (wants_all, is_explained) {
-            (true, _) => {
-                let mut reply = ExecutedReply::partial(written, balances);
-                reply.is_partial = entry.is_empty();
-                reply.entry = entry;
-                reply.holds = holds_behind(request, state, fetched);
-                reply.cause = cause;
-                NodeReply::Executed(reply)
-            }
-            (false, true) => NodeReply::ExplainedDryRun { written, entry, balances, cause },
-            (false, false) => NodeReply::DryRun { written, entry, balances },
+        let reply = |entry: Vec<u8>, balances| {
+            let mut reply = ExecutedReply::partial(written, balances);
+            reply.is_partial = entry.is_empty();
+            reply.entry = entry;
+            reply.holds = holds_behind(request, state, fetched);
+            reply.cause = cause;
+            NodeReply::Executed(reply)
         };
         let Some(entry) = executed.entries().pop() else { return reply(Vec::new(), balances(accounts, state)) };
         let changed: BTreeMap<_, _> = executed.accounts_changed().map(|(account, _, after)| (account, after)).collect();

@@ -1,7 +1,7 @@
-//! Lists holds and assets from the applied state.
+//! Lists holds from the applied state.
 
-use raftbank_api::{ASSETS_ASKED_MAX, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
-use raftbank_ledger::{Account, Fetched, Pending, RequestId};
+use raftbank_api::{FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
+use raftbank_ledger::{Account, Pending, RequestId};
 
 use crate::context::failed;
 use crate::node::Node;
@@ -40,7 +40,7 @@ impl Node {
 
     /// Lists the holds that expired after `after` and up to `until_ms`. Omits those that are evicted: the caller adds
     /// them from the archive.
-    pub fn expired_holds(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
+    pub(crate) fn expired_holds(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
         let id = match Some(id).filter(|id| !id.is_empty()).map(|id| RequestId::parse(&id)).transpose() {
             Ok(id) => id,
             Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),
@@ -50,23 +50,6 @@ impl Node {
         let page: Vec<_> = expired.by_ref().take(HELD_ROWS_MAX).collect();
         let next = expired.next().and(page.last()).map(|(id, last)| (last.expires_ms, id.as_str().to_owned()));
         self.holds_page(page.into_iter().map(|(id, hold)| row(id, hold)).collect(), next)
-    }
-
-    /// Returns the holds with these ids, open or finished.
-    pub(crate) fn holds_by_id(&self, ids: &[RequestId], fetched: &Fetched) -> NodeReply {
-        let rows = ids.iter().filter_map(|id| self.chain.state().hold_with(fetched, id).map(|hold| row(id, hold)));
-        self.holds_page(rows.collect(), None)
-    }
-
-    /// Returns the ledger's assets, and the asset of each of these accounts.
-    pub(crate) fn assets(&self, accounts: &[String]) -> NodeReply {
-        if accounts.len() > ASSETS_ASKED_MAX {
-            let message = format!("{} accounts; at most {ASSETS_ASKED_MAX} at a time", accounts.len());
-            return failed(FailKind::Usage, "too_many", &message);
-        }
-        let state = self.chain.state();
-        let code = |name: &String| Some(state.account(&Account::parse(name).ok()?)?.asset.to_string());
-        NodeReply::Assets { assets: state.assets().encode(), of: accounts.iter().map(code).collect() }
     }
 
     fn holds_page(&self, rows: Vec<HeldRow>, next: Option<(u64, String)>) -> NodeReply {

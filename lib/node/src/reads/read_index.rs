@@ -17,8 +17,6 @@ pub(crate) struct ReadIndex {
     /// Confirmed reads, waiting for the state to reach their index.
     ready: VecDeque<(Index, Vec<Ticket>)>,
     last: BarrierId,
-    /// The current second of the monotonic clock, and how many accounts were listed in it.
-    pub(super) listed: (u64, usize),
 }
 
 impl ReadIndex {

@@ -7,16 +7,21 @@ use raftbank_ledger::SETTINGS_PREFIX;
 use crate::node::Node;
 
 impl Node {
-    /// Their version, and with a cursor also a page of them.
+    /// Their version and the calendar, and with a cursor also a page of them.
     pub(crate) fn settings(&self, after: Option<&[u8]>) -> NodeReply {
         let state = self.chain.state();
         let leader = self.leadership.leader().and_then(|leader| self.peers.get(leader));
-        let mut reply = SettingsReply::default();
-        reply.level = state.level();
-        reply.version = self.chain.settings_version();
-        reply.is_current = self.has_leader()
+        let is_current = self.has_leader()
             && self.refusal().is_none()
             && leader.is_none_or(|leader| leader.height <= self.chain.height());
+        let mut reply = SettingsReply {
+            level: state.level(),
+            version: self.chain.settings_version(),
+            is_current,
+            rows: Vec::new(),
+            has_more: false,
+            calendar: self.calendar(),
+        };
         if after.is_none() {
             return NodeReply::Settings(reply);
         }

@@ -10,7 +10,7 @@ use std::fmt::Display;
 use raftbank_api::{ApiError, FailKind, unpack};
 use raftbank_ledger::{Account, Author, Balance, DecodeError, LEVEL_MIN, Privilege, Request, Verb, postings};
 
-use crate::requests::decode::{decode_error, needs_dedicated_request};
+use crate::requests::decode::{RAISES_LEVEL, decode_error};
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClientBatch {
@@ -79,8 +79,8 @@ impl ClientBatch {
             let invalid = |error: &dyn Display| format!("request {position} of the batch (zero-based): {error}");
             let mut request = Request::decode(bytes).map_err(|error| invalid(&error))?;
             request.by.clone_from(&self.by);
-            if let Some(why) = needs_dedicated_request(&request) {
-                return Err(invalid(&why));
+            if request.raises_level().is_some() {
+                return Err(invalid(&RAISES_LEVEL));
             }
             // The daemon checks privileges without decoding a batch. And a block is sized by the batch's bytes, which
             // the entry of a transaction or an attestation would exceed.

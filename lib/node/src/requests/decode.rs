@@ -1,7 +1,7 @@
 //! Checks that single requests and client batches share.
 
 use raftbank_api::{ApiError, FailKind, UNSUPPORTED};
-use raftbank_ledger::{DecodeError, Operation, Request};
+use raftbank_ledger::DecodeError;
 
 /// Reports a request that a later version may know as `unsupported`, and any other as malformed.
 pub(crate) fn decode_error(error: DecodeError) -> ApiError {
@@ -13,10 +13,5 @@ pub(crate) fn decode_error(error: DecodeError) -> ApiError {
     }
 }
 
-/// Returns an error message if, as an ordinary write, the request would bypass the leader's checks.
-pub(crate) fn needs_dedicated_request(request: &Request) -> Option<&'static str> {
-    match request.operation {
-        Operation::Member(_) => Some("membership changes require a dedicated request"),
-        _ => request.raises_level().map(|_| "use `bankctl upgrade finalize` to raise the feature level"),
-    }
-}
+/// The refusal of a write that would raise the feature level without the leader's survey of the members.
+pub(crate) const RAISES_LEVEL: &str = "use `bankctl upgrade finalize` to raise the feature level";

@@ -30,8 +30,6 @@ impl<'a> AppliedBlock<'a> {
 
 #[derive(Debug, Default)]
 pub(crate) struct Details {
-    /// The client wants `Executed` rather than `WrittenWithBalances`.
-    wants_all: bool,
     balances: Vec<BalanceAfter>,
     /// As in [`ExecutedReply::entry`]. `None` if only the index has it.
     entry: Option<Vec<u8>>,
@@ -50,10 +48,6 @@ pub(crate) enum Captured {
 }
 
 impl Details {
-    pub fn new(wants_all: bool) -> Box<Self> {
-        Box::new(Self { wants_all, ..Self::default() })
-    }
-
     pub fn capture(
         &mut self,
         request: &Request,
@@ -101,10 +95,7 @@ impl Details {
     }
 
     pub fn reply(self, written: Written) -> NodeReply {
-        let Self { wants_all, balances, entry, holds, cause } = self;
-        if !wants_all {
-            return NodeReply::WrittenWithBalances { written, balances };
-        }
+        let Self { balances, entry, holds, cause } = self;
         let mut reply = ExecutedReply::partial(written, balances);
         reply.is_partial = entry.is_none();
         reply.entry = entry.unwrap_or_default();

@@ -16,14 +16,13 @@ use raftbank_ledger::Decision;
 use crate::blocks::pipeline::Proposal;
 use crate::context::Context;
 use crate::message::{Body, CallId, Inclusion};
-use crate::peers::table::Peers;
 use crate::requests::inclusions::Announcement;
 use crate::requests::tracked::{Origin, Ticket};
 use crate::requests::tracker::RequestTracker;
 
 impl RequestTracker {
     /// On the leader: remembers which entries of a proposal belong to forwarded requests, and tells their senders.
-    pub fn announce_proposal(&mut self, proposal: &Proposal, peers: &Peers, cx: &mut Context) {
+    pub fn announce_proposal(&mut self, proposal: &Proposal, cx: &mut Context) {
         let mut by_sender: BTreeMap<NodeId, Vec<Inclusion>> = BTreeMap::new();
         for (ticket, decisions) in proposal.waiters.each() {
             let Some(Origin::Peer { peer, call }) = self.get(ticket).map(|tracked| tracked.origin) else { continue };
@@ -37,10 +36,7 @@ impl RequestTracker {
         }
         let Proposal { index, term, .. } = *proposal;
         for (sender, inclusions) in by_sender {
-            let body = Body::Proposed { index, term, inclusions: inclusions.clone() };
-            if peers.level(sender).is_some_and(|level| level.min(cx.config().level_max) >= body.level()) {
-                cx.send(sender, body);
-            }
+            cx.send(sender, Body::Proposed { index, term, inclusions: inclusions.clone() });
             self.inclusions.announce(Announcement { index, term, sender, inclusions });
         }
     }
@@ -63,7 +59,7 @@ impl RequestTracker {
     pub(super) fn clear_own_copies(&self, ticket: Ticket, reply: &mut NodeReply, cx: &Context) -> bool {
         match reply {
             NodeReply::Written(written) if written.duplicate => self.clear_each(ticket, [written], cx),
-            NodeReply::WrittenMany { results } if results.iter().flatten().any(|written| written.duplicate) => {
+            NodeReply::WrittenMany { results, .. } if results.iter().flatten().any(|written| written.duplicate) => {
                 self.clear_each(ticket, results.iter_mut().flatten(), cx)
             }
             _ => false,

@@ -1,6 +1,6 @@
 //! A follower's side of forwarding: when to retry, and how far to trust the leader's response.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, Reply};
+use raftbank_api::{ApiError, FailKind, NodeReply, ReadIndexReply, Reply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Amount, Remainder, State};
 
@@ -10,7 +10,7 @@ use crate::membership::key_check::key_check_timeout_ms;
 use crate::membership::signer_check::signer_timeout_ms;
 use crate::message::CallId;
 use crate::requests::kind::{Read, RequestKind};
-use crate::requests::responses::{account_details, duplicate_flags, matches_request, recorded, set_duplicate_flags};
+use crate::requests::responses::{duplicate_flags, matches_request, recorded, set_duplicate_flags};
 use crate::requests::tracked::{Stage, Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
@@ -72,10 +72,9 @@ impl RequestTracker {
             }
             // This node has become the leader since, so its own log decides the request.
             Some(_) if !matches!(tracked.stage, Stage::Forwarded { .. } | Stage::Waiting) => {}
-            Some(NodeReply::Balance(balance)) if matches!(tracked.kind, RequestKind::Read(Read::Account(_))) => {
+            Some(NodeReply::ReadIndex(index)) if matches!(tracked.kind, RequestKind::Read(Read::Local(_))) => {
                 // The first response counts, or retries would keep raising the height for a node that is behind.
-                self.awaiting_height.entry(ticket).or_insert(balance);
-                self.serve_account(ticket, state, cx);
+                self.awaiting_height.entry(ticket).or_insert(index);
             }
             Some(reply) => {
                 let needs_no_confirmation = matches!(tracked.kind, RequestKind::Read(_))
@@ -106,27 +105,10 @@ impl RequestTracker {
         }
     }
 
-    /// Responds to the account reads whose height `state` has reached.
-    pub fn serve_accounts(&mut self, state: &State, cx: &mut Context) {
-        for ticket in self.awaiting_height.keys().copied().collect::<Vec<_>>() {
-            self.serve_account(ticket, state, cx);
-        }
-    }
-
-    fn serve_account(&mut self, ticket: Ticket, state: &State, cx: &mut Context) {
-        let height = state.tip().height;
-        let Some(leaders) = self.awaiting_height.get(&ticket).filter(|balance| balance.height <= height) else {
-            return;
-        };
-        let Some(RequestKind::Read(Read::Account(account))) = self.get(ticket).map(|tracked| &tracked.kind) else {
-            return;
-        };
-        // The leader sees the writes of all nodes, but a later block may contain those that it counted as pending.
-        let account = account.clone();
-        let pending = (leaders.height == height).then_some(leaders.pending);
-        let pending = pending.unwrap_or_else(|| self.pending(&account));
-        let reply = account_details(state, &account, pending, false);
-        self.finish(ticket, reply, cx);
+    /// Returns the reads whose read index is at most `height`.
+    pub fn caught_up(&self, height: u64) -> Vec<(Ticket, ReadIndexReply)> {
+        let ready = self.awaiting_height.iter().filter(|(_, index)| index.height <= height);
+        ready.map(|(ticket, index)| (*ticket, *index)).collect()
     }
 
     /// Responds from this node's own ledger, because a peer may lie about an outcome. An honest leader announces the

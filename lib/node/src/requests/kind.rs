@@ -1,10 +1,10 @@
-//! The kinds of request that only a leader can serve.
+//! The kinds of request that need a leader.
 
 use std::fmt::{self, Display};
 use std::slice;
 
 use raftbank_api::settings::{PERIOD_NOT_PAST, SETTING_EXISTS, UNKNOWN_TIME_ZONE};
-use raftbank_api::{ApiError, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
+use raftbank_api::{ApiError, Command, LeaderRequest, StateQuery, UNSUPPORTED, UPGRADE_REQUIRED, Write};
 use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Request};
 
 use crate::calendar::depends_on_calendar;
@@ -14,30 +14,40 @@ use crate::requests::batch::ClientBatch;
 pub(crate) enum RequestKind {
     Write {
         request: Request,
-        /// Skips the leader's safety checks for a membership or feature level change.
+        /// Skips the leader's safety checks for a membership change.
         force: bool,
     },
     Batch(ClientBatch),
     Read(Read),
 }
 
-/// A linearizable read.
+/// A request that waits until a quorum has confirmed the leader.
 #[derive(Clone, Debug)]
 pub(crate) enum Read {
-    /// An account's balance and the amount on hold.
-    Balance(Account),
-    /// The same with its freeze. A follower forwards it as `Balance`, only to learn the height that it must reach.
-    Account(Account),
-    Accounts,
-    Get(Vec<u8>),
-    /// Keys with a prefix, starting after a key.
-    Keys(Vec<u8>, Option<Vec<u8>>),
+    /// The leader's height, and what it has in flight for this account.
+    Index(Option<Account>),
+    /// A client's linearizable read. A follower forwards it as `Index`, only to learn the height that it must reach.
+    Local(LocalRead),
     /// Confirms that this member is the leader, after a leadership transfer if necessary.
     Leads(NodeName),
     /// The leader's view of the cluster.
     Status,
-    /// The leader's report, after a probe of the members' disks.
+    /// The same, after a probe of the members' disks.
     Members,
+}
+
+/// What a node answers from its own state.
+#[derive(Clone, Debug)]
+pub(crate) enum LocalRead {
+    Query(StateQuery),
+    DryRun(Box<DryRun>),
+}
+
+/// A write to execute without recording it.
+#[derive(Clone, Debug)]
+pub(crate) struct DryRun {
+    pub kind: RequestKind,
+    pub is_remainder: bool,
 }
 
 /// The verb and the id or subject, for the log.
@@ -46,10 +56,14 @@ impl Display for RequestKind {
         match self {
             Self::Write { request, .. } => write!(f, "{} {}", request.verb(), request.id),
             Self::Batch(batch) => write!(f, "batch of {}", batch.len()),
-            Self::Read(Read::Balance(account) | Read::Account(account)) => write!(f, "balance {account}"),
-            Self::Read(Read::Accounts) => f.write_str("accounts"),
-            Self::Read(Read::Get(key)) => write!(f, "get {:?}", String::from_utf8_lossy(key)),
-            Self::Read(Read::Keys(prefix, _)) => write!(f, "get --list {:?}", String::from_utf8_lossy(prefix)),
+            Self::Read(Read::Local(LocalRead::Query(query))) => match query {
+                StateQuery::Account { account, .. } => write!(f, "balance {account}"),
+                StateQuery::Get(key) => write!(f, "get {:?}", String::from_utf8_lossy(key)),
+                StateQuery::Keys { prefix, .. } => write!(f, "get --list {:?}", String::from_utf8_lossy(prefix)),
+                _ => f.write_str("read"),
+            },
+            Self::Read(Read::Local(LocalRead::DryRun(run))) => write!(f, "dry run of {}", run.kind),
+            Self::Read(Read::Index(_)) => f.write_str("read index"),
             Self::Read(Read::Leads(node)) => write!(f, "lead {node}"),
             Self::Read(Read::Status) => f.write_str("status"),
             Self::Read(Read::Members) => f.write_str("check members"),
@@ -58,36 +72,32 @@ impl Display for RequestKind {
 }
 
 impl RequestKind {
-    /// Encodes the request for forwarding.
-    pub fn to_wire(&self, timeout_ms: u32) -> NodeRequest {
-        let local = false;
+    /// What a follower asks its leader.
+    pub fn to_wire(&self) -> Command {
         let name = |author: Option<&Author>| author.map(ToString::to_string).unwrap_or_default();
-        match self {
-            Self::Write { request, force } if request.raises_level().is_some() => {
-                NodeRequest::Finalize { id: request.id.to_string(), level: self.level(), force: *force, timeout_ms }
+        let request = match self {
+            Self::Write { request, .. } if request.raises_level().is_some() => {
+                LeaderRequest::Finalize { id: request.id.to_string(), level: self.level() }
             }
-            Self::Write { request, force } if self.changes_members() => {
+            Self::Write { request, force } => {
                 let by = name(request.by.as_ref());
-                NodeRequest::ChangeMembers { request: request.encode(), by, force: *force, timeout_ms }
-            }
-            Self::Write { request, .. } => {
-                NodeRequest::Write { request: request.encode(), by: name(request.by.as_ref()), timeout_ms }
+                return Command::Write(Write { by, force: *force, ..Write::one(request.encode()) });
             }
             Self::Batch(batch) => {
-                NodeRequest::WriteMany { requests: batch.packed().to_vec(), by: name(batch.author()), timeout_ms }
+                return Command::Write(Write { by: name(batch.author()), ..Write::many(batch.packed().to_vec()) });
             }
-            Self::Read(Read::Balance(account) | Read::Account(account)) => {
-                NodeRequest::Balance { account: account.as_str().to_owned(), local, timeout_ms }
+            Self::Read(Read::Index(account)) => {
+                LeaderRequest::ReadIndex { account: account.as_ref().map(ToString::to_string) }
             }
-            Self::Read(Read::Accounts) => NodeRequest::Accounts { local, timeout_ms },
-            Self::Read(Read::Get(key)) => NodeRequest::Get { key: key.clone(), local, timeout_ms },
-            Self::Read(Read::Keys(prefix, after)) => {
-                NodeRequest::Keys { prefix: prefix.clone(), after: after.clone(), local, timeout_ms }
+            Self::Read(Read::Local(LocalRead::Query(StateQuery::Account { account, .. }))) => {
+                LeaderRequest::ReadIndex { account: Some(account.clone()) }
             }
-            Self::Read(Read::Leads(node)) => NodeRequest::Lead { node: node.to_string(), timeout_ms },
-            Self::Read(Read::Status) => NodeRequest::LeaderStatus { timeout_ms },
-            Self::Read(Read::Members) => NodeRequest::CheckMembers { timeout_ms },
-        }
+            Self::Read(Read::Local(_)) => LeaderRequest::ReadIndex { account: None },
+            Self::Read(Read::Leads(node)) => LeaderRequest::Lead(node.to_string()),
+            Self::Read(Read::Status) => LeaderRequest::Status { probes_disks: false },
+            Self::Read(Read::Members) => LeaderRequest::Status { probes_disks: true },
+        };
+        Command::Leader(request)
     }
 
     pub fn changes_members(&self) -> bool {

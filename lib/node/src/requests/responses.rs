@@ -2,13 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::{
-    AccountReply, ApiError, BalanceAfter, BalanceReply, FailKind, KeysReply, NodeReply, ValueReply, WriteOutcome,
-    WriteResult, Written,
-};
-use raftbank_ledger::{
-    Account, AccountState, Balance, Decision, Fetched, Outcome, Refundable, Request, State, accounts_named,
-};
+use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, WriteOutcome, WriteResult, Written};
+use raftbank_ledger::{Account, Decision, Fetched, Outcome, Refundable, Request, State, accounts_named};
 
 use crate::context::failed;
 use crate::message::is_well_formed;
@@ -32,7 +27,7 @@ pub(crate) fn decided(kind: &RequestKind, height: u64, decisions: &[Decision]) -
         kind.requests().iter().zip(decisions).map(|(request, decision)| write_result(request, height, decision));
     match kind {
         RequestKind::Write { .. } => results.next().expect("one decision for each request").into(),
-        _ => NodeReply::WrittenMany { results: results.collect() },
+        _ => NodeReply::WrittenMany { results: results.collect(), causes: Vec::new() },
     }
 }
 
@@ -90,48 +85,16 @@ pub(crate) fn affected_accounts(request: &Request, state: &State, fetched: &Fetc
     accounts
 }
 
-/// Reads an account's balance. `pending` is the net effect of the writes in flight.
-pub(crate) fn balance(
-    state: &State,
-    account: &Account,
-    pending: Balance,
-    local: bool,
-) -> Result<BalanceReply, ApiError> {
-    let Some(current) = state.account(account) else {
-        let message = match account.is_world() {
-            true => format!("account {account} does not exist; each asset has its own, such as world:EUR"),
-            false => format!("account {account} does not exist; open it first"),
-        };
-        return Err(ApiError::new(FailKind::Refused, "unknown_account", message));
-    };
-    let held = state.pendings().held(account);
-    let height = state.tip().height;
-    Ok(BalanceReply { account: account.to_string(), state: current.encode(), held, pending, height, local })
-}
-
-/// Reads an account's balance and freeze. Its metadata is not in the state, so the daemon adds it for the same height.
-pub(crate) fn account_details(state: &State, account: &Account, pending: Balance, local: bool) -> NodeReply {
-    let details = |balance| AccountReply { balance, is_frozen: state.is_frozen(account), metadata: Vec::new() };
-    balance(state, account, pending, local).map(details).map_or_else(NodeReply::Failed, NodeReply::Account)
-}
-
 /// Returns whether a response has the right shape for a request.
 pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
     match (kind, reply) {
         (_, NodeReply::Failed(_))
         | (RequestKind::Write { .. }, NodeReply::Written(_) | NodeReply::RemainderWritten { .. })
-        | (RequestKind::Read(Read::Status), NodeReply::Status(_))
-        | (RequestKind::Read(Read::Accounts), NodeReply::Accounts(_)) => true,
-        (RequestKind::Read(Read::Members), NodeReply::LeaderReport(Some(report))) => is_well_formed(report),
-        (RequestKind::Batch(batch), NodeReply::WrittenMany { results }) => batch.len() == results.len(),
-        (
-            RequestKind::Read(Read::Balance(requested) | Read::Account(requested)),
-            NodeReply::Balance(BalanceReply { account, state, local: false, .. }),
-        ) => requested.as_str() == account && AccountState::decode(state).is_ok(),
-        (RequestKind::Read(Read::Get(requested)), NodeReply::Value(ValueReply { key, .. })) => requested == key,
-        (RequestKind::Read(Read::Keys(prefix, _)), NodeReply::Keys(KeysReply { keys, .. })) => {
-            keys.iter().all(|(key, _)| key.starts_with(prefix))
+        | (RequestKind::Read(Read::Index(_) | Read::Local(_)), NodeReply::ReadIndex(_)) => true,
+        (RequestKind::Read(Read::Status | Read::Members), NodeReply::Status(status)) => {
+            status.consensus.report.as_ref().is_some_and(is_well_formed)
         }
+        (RequestKind::Batch(batch), NodeReply::WrittenMany { results, .. }) => batch.len() == results.len(),
         (RequestKind::Read(Read::Leads(requested)), NodeReply::Leads { node, .. }) => requested.as_str() == node,
         _ => false,
     }
@@ -141,7 +104,7 @@ pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
 pub(crate) fn duplicate_flags(reply: &NodeReply) -> Vec<bool> {
     match reply {
         NodeReply::Written(written) | NodeReply::RemainderWritten { written, .. } => vec![written.duplicate],
-        NodeReply::WrittenMany { results } => {
+        NodeReply::WrittenMany { results, .. } => {
             results.iter().map(|result| matches!(result, Ok(Written { duplicate: true, .. }))).collect()
         }
         _ => Vec::new(),
@@ -153,7 +116,7 @@ pub(crate) fn set_duplicate_flags(reply: &mut NodeReply, flags: &[bool]) {
     let is_duplicate = |position: usize| flags.get(position).copied().unwrap_or(false);
     match reply {
         NodeReply::Written(written) => written.duplicate = is_duplicate(0),
-        NodeReply::WrittenMany { results } => {
+        NodeReply::WrittenMany { results, .. } => {
             for (position, result) in results.iter_mut().enumerate() {
                 if let Ok(written) = result {
                     written.duplicate = is_duplicate(position);

@@ -12,19 +12,17 @@
 //! when a forwarded copy got no answer. That is always safe, because an id is executed at most once. It ends with a
 //! response, or at its deadline.
 
-use raftbank_api::route::{LeaderRequest, LocalRequest, Route, Routed};
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, STOPPING};
+use raftbank_api::{Command, FailKind, NodeQuery, NodeReply, NodeRequest, Query, Question, STOPPING, Write};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Executed, RequestId};
+use raftbank_ledger::Executed;
 
-use crate::archive::lookups::IdQuery;
 use crate::calendar::depends_on_calendar;
 use crate::context::{IS_STOPPING, failed};
+use crate::inquiries::{self, Requester};
 use crate::membership::key_check::KeyCheck;
-use crate::membership::survey::Requester;
 use crate::message::CallId;
 use crate::node::Node;
-use crate::requests::kind::{LevelCheck, Read, RequestKind};
+use crate::requests::kind::{LevelCheck, LocalRead, Read, RequestKind};
 use crate::requests::parse::ParsedRequest;
 use crate::requests::tracked::{Origin, Stage, Ticket};
 use crate::requests::tracker::NextStep;
@@ -51,45 +49,36 @@ fn misrouted() -> NodeReply {
 
 impl Node {
     /// Handles a request from a client of this node.
-    pub(crate) fn client_request(&mut self, token: u64, Routed { level, height_min, route }: Routed) {
-        let is_write = matches!(&route, Route::Leader(request) if request.writes());
-        let reply = match (ApiError::unless_reached(self.chain.height(), height_min), route) {
-            _ if self.leadership.is_stopping() && !is_write => failed(FailKind::NotExecuted, STOPPING, IS_STOPPING),
-            _ if level > self.cx.config().level_max => ApiError::unsupported(&self.cx.config().software).into(),
-            (Err(lagging), _) => lagging.into(),
-            (Ok(()), Route::Leader(request)) => return self.admit(request, Origin::Client { token }),
-            (Ok(()), Route::Local(request)) => return self.serve_locally(token, request),
-            (Ok(()), Route::Index(_) | Route::Listing(_) | Route::Daemon(_)) => misrouted(),
+    pub(crate) fn client_request(&mut self, token: u64, request: NodeRequest) {
+        if self.leadership.is_stopping() && !request.writes() {
+            return self.cx.fail(token, FailKind::NotExecuted, STOPPING, IS_STOPPING);
+        }
+        let timeout_ms = request.timeout_ms;
+        let (read, consistency) = match request.command {
+            Command::Node(query) => return self.describe_self(token, query, timeout_ms),
+            Command::Read(Query::State(query), consistency) => (LocalRead::query(query), consistency),
+            Command::Write(write @ Write { dry_run: Some(consistency), .. }) => {
+                (LocalRead::dry_run(write), consistency)
+            }
+            command => return self.for_leader(command, timeout_ms, Origin::Client { token }),
         };
-        self.cx.reply(token, reply);
+        match read {
+            Ok(read) => self.begin_read(token, read, consistency, timeout_ms),
+            Err(error) => self.cx.reply(token, error.into()),
+        }
     }
 
-    fn serve_locally(&mut self, token: u64, request: LocalRequest) {
-        let reply = match request {
-            LocalRequest::Status => NodeReply::Status(self.status()),
-            LocalRequest::Consensus { with_log } => self.consensus(with_log),
-            LocalRequest::LeaderReport => NodeReply::LeaderReport(self.leader_report().map(Box::new)),
-            LocalRequest::Survivor => NodeReply::Survivor(Box::new(self.survivor_report())),
-            LocalRequest::Diagnose => self.diagnosis(),
-            LocalRequest::Queue => self.queue_status(),
-            LocalRequest::Settings { after } => self.settings(after.as_deref()),
-            LocalRequest::Calendar => self.calendar(),
-            LocalRequest::Upgrade => return self.begin_survey(Requester::Status { token }),
-            LocalRequest::Watch(interest) => return self.watch(token, interest),
-            LocalRequest::Checkpoint { size_min, timeout_ms } => {
+    fn describe_self(&mut self, token: u64, query: NodeQuery, timeout_ms: u32) {
+        let reply = match query {
+            NodeQuery::Status { with_log } => NodeReply::Status(Box::new(self.status(with_log))),
+            NodeQuery::Survivor => NodeReply::Survivor(Box::new(self.survivor_report())),
+            NodeQuery::Diagnose => self.diagnosis(),
+            NodeQuery::Queue => self.queue_status(),
+            NodeQuery::Upgrade => return self.begin_survey(Requester::Client { token }),
+            NodeQuery::Watch(interest) => return self.watch(token, interest),
+            NodeQuery::Checkpoint { size_min } => {
                 return self.checkpoints.request(token, size_min, timeout_ms, self.has_leader(), &mut self.cx);
             }
-            LocalRequest::Find(id) => match RequestId::parse(&id) {
-                Ok(parsed) => return self.query(token, IdQuery::Position, vec![parsed]),
-                Err(error) => failed(FailKind::Usage, "bad_id", &error.to_string()),
-            },
-            LocalRequest::Assets(accounts) => self.assets(&accounts),
-            LocalRequest::OpenHolds { account, after } => self.list_holds(account.as_deref(), after),
-            LocalRequest::HoldsById(ids) => return self.query_ids(token, IdQuery::Holds, &ids),
-            LocalRequest::ExpiredHolds { after, until_ms } => self.expired_holds(after, until_ms),
-            LocalRequest::Refunded(ids) => return self.query_ids(token, IdQuery::Refunds, &ids),
-            LocalRequest::RefundTotals(ids) => return self.query_ids(token, IdQuery::RefundTotals, &ids),
-            LocalRequest::DryRun { write, is_explained } => return self.begin_dry_run(token, write, is_explained),
         };
         self.cx.reply(token, reply);
     }
@@ -104,29 +93,24 @@ impl Node {
         if !self.leadership.is_leader() || self.leadership.is_stopping() || self.engine.has_lost_records(peer) {
             return self.cx.respond_to_peer(peer, call, None);
         }
-        match Routed::from(request).route {
-            Route::Leader(request) => self.admit(request, origin),
-            _ => origin.respond(misrouted(), &mut self.cx),
+        self.for_leader(request.command, request.timeout_ms, origin);
+    }
+
+    /// Parses and tracks a request that only the leader can serve.
+    fn for_leader(&mut self, command: Command, timeout_ms: u32, origin: Origin) {
+        let parsed = match command {
+            Command::Write(write) if write.dry_run.is_none() => ParsedRequest::write(write, timeout_ms),
+            Command::Leader(request) => ParsedRequest::for_leader(request, timeout_ms),
+            _ => return origin.respond(misrouted(), &mut self.cx),
+        };
+        match parsed {
+            Ok(parsed) => self.admit(parsed, origin),
+            Err(error) => origin.respond(error.into(), &mut self.cx),
         }
     }
 
-    /// Parses a request, serves it if it is a local read, and tracks it otherwise.
-    fn admit(&mut self, request: LeaderRequest, origin: Origin) {
-        let parsed = match ParsedRequest::parse(request) {
-            Ok(parsed) => parsed,
-            Err(error) => return origin.respond(error.into(), &mut self.cx),
-        };
-        // A read skips the read index (Raft thesis §6.4) only if its client accepts a stale result.
-        if let RequestKind::Read(read) = &parsed.kind
-            && parsed.local
-        {
-            return origin.respond(self.read(read, parsed.local), &mut self.cx);
-        }
-        if let RequestKind::Read(read) = &parsed.kind
-            && let Some(refusal) = self.refuse_oversized(read)
-        {
-            return origin.respond(refusal, &mut self.cx);
-        }
+    /// Tracks a request, and routes it unless this node must turn it away.
+    pub(crate) fn admit(&mut self, parsed: ParsedRequest, origin: Origin) {
         // Even a request that is turned away gets a ticket: an earlier copy of it may be in a block, so it cannot
         // simply be reported as not executed.
         let ticket = self.tracker.add(parsed, origin, self.chain.height(), &self.cx);
@@ -204,8 +188,8 @@ impl Node {
             return;
         }
         match prerequisite {
-            Prerequisite::VersionSurvey => self.begin_survey(Requester::Finalize(ticket)),
-            Prerequisite::KeyCheck(check) => self.begin_key_check(check),
+            Prerequisite::VersionSurvey => self.begin_survey(Requester::Tracked(ticket)),
+            Prerequisite::KeyCheck(check) => self.inquire(Requester::Tracked(ticket), inquiries::Question::Key(check)),
             Prerequisite::SignerCheck => self.begin_signer_check(ticket),
             Prerequisite::AttestationTurn => {
                 self.batcher.attestations.add(ticket);

@@ -1,6 +1,6 @@
 //! One request that awaits its response.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
+use raftbank_api::{ApiError, Command, FailKind, NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Fetched, Remainder, Request, State};
 
@@ -16,9 +16,6 @@ pub(crate) type Ticket = u64;
 
 /// The cap on a client's timeout.
 pub(crate) const TIMEOUT_MS_MAX: u64 = 3_600_000;
-
-/// The lowest feature level of a binary that knows `WriteRemainder`.
-const REMAINDER_LEVEL: u32 = 3;
 
 /// The source of a request, which receives the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,7 +106,7 @@ impl TrackedRequest {
         self.attempts > 0 || self.stage == Stage::InBlock
     }
 
-    pub(super) fn forward(&mut self, ticket: Ticket, to: NodeId, its_level: Option<u32>, cx: &mut Context) {
+    pub(super) fn forward(&mut self, ticket: Ticket, to: NodeId, cx: &mut Context) {
         let now_ms = cx.now_ms();
         self.attempts = self.attempts.saturating_add(1);
         let since_ms = match self.stage {
@@ -120,24 +117,14 @@ impl TrackedRequest {
         let timeout_ms = u32::try_from(self.deadline_ms.saturating_sub(now_ms)).unwrap_or(u32::MAX);
         let is_retry = self.attempts > 1;
         // A retry repeats the request unchanged. Its id makes it idempotent.
-        let is_remainder = self.remainder.is_some();
-        // No setting exists while the leader is too old for them.
-        let unless = self.unless.clone().filter(|_| rules::forwards_condition(its_level, cx.level()));
-        let request = match (self.kind.to_wire(timeout_ms), unless) {
-            (NodeRequest::Write { request, by, timeout_ms }, Some(setting)) => {
-                NodeRequest::ExecuteUnless { setting, request, by, timeout_ms, is_remainder }
+        let mut command = self.kind.to_wire();
+        if let Command::Write(write) = &mut command {
+            write.is_remainder = self.remainder.is_some();
+            if rules::forwards_condition() {
+                write.unless.clone_from(&self.unless);
             }
-            (NodeRequest::WriteMany { requests, by, timeout_ms }, Some(setting)) => {
-                NodeRequest::ExecuteManyUnless { setting, requests, by, timeout_ms }
-            }
-            // An older leader executes the refund as it is.
-            (NodeRequest::Write { request, by, timeout_ms }, None)
-                if is_remainder && its_level >= Some(REMAINDER_LEVEL) =>
-            {
-                NodeRequest::WriteRemainder { request, by, timeout_ms }
-            }
-            (request, _) => request,
-        };
+        }
+        let request = NodeRequest { command, timeout_ms };
         let call = CallId { process: cx.config().seed, ticket };
         cx.transmit(to, Body::Forward { call, request }, is_retry);
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::settings::SETTING_EXISTS;
-use raftbank_api::{BalanceReply, FailKind, NodeReply};
+use raftbank_api::{FailKind, NodeReply, ReadIndexReply};
 use raftbank_ledger::{Account, Balance, Decision, Fetched, Request, RequestId, State, postings};
 
 use crate::action::Notice;
@@ -52,8 +52,8 @@ pub(crate) struct RequestTracker {
     batches: BTreeSet<Ticket>,
     /// Writes that the leader has answered but this node has not applied yet, with the leader's duplicate flags.
     pub(super) decided_by_peer: BTreeMap<Ticket, Vec<bool>>,
-    /// Account reads that wait until this node has applied the height of the leader's response.
-    pub(super) awaiting_height: BTreeMap<Ticket, BalanceReply>,
+    /// Reads that wait until this node has applied the leader's read index.
+    pub(super) awaiting_height: BTreeMap<Ticket, ReadIndexReply>,
     pub(super) inclusions: Inclusions,
     /// Unapplied writes whose clients want more than the outcome.
     awaiting_details: BTreeSet<Ticket>,
@@ -89,7 +89,7 @@ impl RequestTracker {
 
     /// Starts tracking a request. `height` is the applied height.
     pub fn add(&mut self, parsed: ParsedRequest, origin: Origin, height: u64, cx: &Context) -> Ticket {
-        let ParsedRequest { kind, bytes, details, is_remainder, unless, timeout_ms, .. } = parsed;
+        let ParsedRequest { kind, bytes, details, is_remainder, unless, timeout_ms } = parsed;
         // A follower takes them from its own state.
         let details = details.filter(|_| origin.is_client());
         let remainder = is_remainder.then(|| kind.requests().first().cloned()).flatten();
@@ -185,10 +185,8 @@ impl RequestTracker {
         }
         if !tracked.origin.is_client() {
             self.return_to_sender(ticket, cx);
-        } else if let Some(leader) = leader
-            && (tracked.unless.is_none() || rules::can_forward_conditional(peers.level(leader), cx.level()))
-        {
-            tracked.forward(ticket, leader, peers.level(leader), cx);
+        } else if let Some(leader) = leader {
+            tracked.forward(ticket, leader, cx);
         } else {
             tracked.stage = Stage::Waiting;
         }
@@ -266,6 +264,11 @@ impl RequestTracker {
             cx.notice(Notice::PossibleDuplicate { token });
         }
         self.remove(ticket).map(|mut tracked| tracked.finish(reply, cx))
+    }
+
+    /// Stops tracking a request to which something else will respond.
+    pub fn hand_over(&mut self, ticket: Ticket) {
+        self.remove(ticket);
     }
 
     /// Like [`Self::finish`], with the decisions of the block committed at `height`.

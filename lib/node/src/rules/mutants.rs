@@ -27,12 +27,8 @@ pub fn is_for_this_process(call: CallId, process: u64) -> bool {
     real::is_for_this_process(call, process) || mutant!(LateAnswerTaken)
 }
 
-pub fn can_forward_conditional(leaders_level: Option<u32>, applied_level: u32) -> bool {
-    real::can_forward_conditional(leaders_level, applied_level) || mutant!(ConditionForwardedBlindly)
-}
-
-pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {
-    real::forwards_condition(leaders_level, applied_level) && !mutant!(ConditionNotForwarded)
+pub fn forwards_condition() -> bool {
+    real::forwards_condition() && !mutant!(ConditionNotForwarded)
 }
 
 // Conditional writes.
@@ -128,8 +124,8 @@ pub fn is_open_dispute(index: Index, committed: Index) -> bool {
 
 // Fencing.
 
-pub fn is_cleared_by(is_supported: Option<bool>, has_passed: bool) -> bool {
-    real::is_cleared_by(is_supported, has_passed) || mutant!(CopyVotesUnchecked)
+pub fn is_cleared_by(has_passed: bool) -> bool {
+    real::is_cleared_by(has_passed) || mutant!(CopyVotesUnchecked)
 }
 
 pub fn may_be_fenced(is_in_service: bool) -> bool {
@@ -142,8 +138,8 @@ pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
 
 // Forks.
 
-pub fn trusts_chain(is_supported: Option<bool>, is_agreed: bool) -> bool {
-    real::trusts_chain(is_supported, is_agreed) || mutant!(ForeignPromisesCount)
+pub fn trusts_chain(is_agreed: bool) -> bool {
+    real::trusts_chain(is_agreed) || mutant!(ForeignPromisesCount)
 }
 
 pub fn sees_conflict(differs: bool) -> bool {
@@ -193,8 +189,8 @@ pub fn may_stop(members: &Members, is_delisted: bool) -> bool {
 
 // Upgrades.
 
-pub fn announces_level(level: u32) -> bool {
-    real::announces_level(level) && !mutant!(LevelNotAnnounced)
+pub fn level_to_announce(level: u32) -> u32 {
+    if mutant!(LevelNotAnnounced) { raftbank_ledger::LEVEL_MIN } else { real::level_to_announce(level) }
 }
 
 pub fn is_ready_for_level(member: &MemberVersion, level: u32) -> bool {

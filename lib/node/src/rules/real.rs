@@ -3,7 +3,7 @@
 use raftbank_api::MemberVersion;
 use raftbank_api::relay_list::RelayList;
 use raftbank_consensus::{Entry, Index, Record, Term};
-use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, LEVEL_MIN, LEVEL_SETTINGS, Members};
+use raftbank_ledger::{Hash, Header, LEVEL_BLINDED, Members};
 
 use crate::message::CallId;
 use crate::relay_list::Origin;
@@ -29,14 +29,9 @@ pub fn is_for_this_process(call: CallId, process: u64) -> bool {
     call.process == process
 }
 
-/// A node that lags cannot tell a leader that is too old for conditions from one whose beacon has yet to arrive.
-pub fn can_forward_conditional(leaders_level: Option<u32>, applied_level: u32) -> bool {
-    leaders_level.is_some() || applied_level >= LEVEL_SETTINGS
-}
-
-/// Whether a forwarded write keeps its condition. This node's own level may lag, and the leader's may be unknown.
-pub fn forwards_condition(leaders_level: Option<u32>, applied_level: u32) -> bool {
-    leaders_level.unwrap_or(LEVEL_MIN).max(applied_level) >= LEVEL_SETTINGS
+/// A forwarded write keeps its condition, because only the leader's state can decide it.
+pub fn forwards_condition() -> bool {
+    true
 }
 
 // Conditional writes.
@@ -152,10 +147,9 @@ pub fn is_open_dispute(index: Index, committed: Index) -> bool {
 
 // Fencing.
 
-/// A node works with a peer only after it has checked itself against that peer's memory, unless the peer is known to
-/// be too old to have any.
-pub fn is_cleared_by(is_supported: Option<bool>, has_passed: bool) -> bool {
-    has_passed || is_supported == Some(false)
+/// A node works with a peer only after it has checked itself against that peer's memory.
+pub fn is_cleared_by(has_passed: bool) -> bool {
+    has_passed
 }
 
 /// A node that is in service is never fenced: its accuser may belong to a copy of the whole cluster.
@@ -170,10 +164,9 @@ pub fn is_duplicate(refused_for_ms: u64, confirm_ms: u64) -> bool {
 
 // Forks.
 
-/// A peer's promises, checkpoints and requests count only once its chain is known to be this node's, unless it is too
-/// old to compare.
-pub fn trusts_chain(is_supported: Option<bool>, is_agreed: bool) -> bool {
-    is_agreed || is_supported == Some(false)
+/// A peer's promises, checkpoints and requests count only once its chain is known to be this node's.
+pub fn trusts_chain(is_agreed: bool) -> bool {
+    is_agreed
 }
 
 /// Two nodes conflict if they have committed different records at one index, or different blocks at one height.
@@ -235,9 +228,9 @@ pub fn may_stop(members: &Members, is_delisted: bool) -> bool {
 
 // Upgrades.
 
-/// Consensus messages above level 1 name their level, so that older binaries drop them.
-pub fn announces_level(level: u32) -> bool {
-    level != LEVEL_MIN
+/// Consensus messages name their feature level, so that a binary which lacks it drops them.
+pub fn level_to_announce(level: u32) -> u32 {
+    level
 }
 
 /// The feature level is raised only if every member has just confirmed that it supports it.

@@ -1,5 +1,7 @@
 //! Names, keys and settings for test clusters. Members are identified by their position, counted from 0.
 
+use raftbank_api::NodeRole;
+use raftbank_api::consensus::Standing;
 use std::collections::BTreeMap;
 
 use raftbank_api::RelayConnection;
@@ -13,6 +15,7 @@ use crate::config::{
     NodeConfig,
 };
 use crate::event::LinkChange;
+use crate::message::Beacon;
 
 /// The length of a tick.
 pub const TICK_MS: u64 = 10;
@@ -87,4 +90,17 @@ pub fn new_disk(genesis: &Block, id: NodeId, name: &NodeName, incarnation: u64) 
 /// A zone database whose names state their offsets in seconds, such as `Fixed/-3600`.
 pub fn offset_in_name(zone: &str, _time_ms: u64) -> Option<i32> {
     zone.strip_prefix("Fixed/")?.parse().ok()
+}
+
+/// The beacon of a healthy follower at this height.
+pub fn beacon(height: u64) -> Beacon {
+    Beacon {
+        standing: Standing::new(NodeRole::Follower, 1, height, [0; 32]),
+        log_end: None,
+        software: String::new(),
+        level_max: raftbank_ledger::LEVEL_MAX,
+        members: 1,
+        unheard: Vec::new(),
+        is_out_of_space: false,
+    }
 }

@@ -8,6 +8,6 @@ mod host;
 mod outbox;
 
 pub use self::archive::Archive;
-pub use self::fixtures::{TICK_MS, TIMERS, config, genesis, linked, name, new_disk, offset_in_name, signer};
+pub use self::fixtures::{TICK_MS, TIMERS, beacon, config, genesis, linked, name, new_disk, offset_in_name, signer};
 pub use self::host::Host;
 pub use self::outbox::{Effect, Outbox};

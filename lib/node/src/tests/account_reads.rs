@@ -1,12 +1,16 @@
 //! An account's balance and freeze come from one state, and so does the cause of a refusal.
 
-use raftbank_api::{AccountReply, NodeReply, NodeRequest, Written};
+use raftbank_api::{AccountReply, Consistency, LeaderRequest, NodeReply, NodeRequest, StateQuery, Written};
 use raftbank_ledger::Operation;
 
 use super::cluster::{Cluster, account, balance_of, credit, is_committed, open, transfer};
 
 fn read(local: bool, timeout_ms: u32) -> NodeRequest {
-    NodeRequest::Account { account: "alice".into(), local, timeout_ms }
+    NodeRequest::read(
+        StateQuery::Account { account: "alice".into(), with_metadata: true },
+        if local { Consistency::Local } else { Consistency::Linearizable },
+    )
+    .within(timeout_ms)
 }
 
 fn balance_and_freeze(reply: &NodeReply) -> (i128, bool) {
@@ -18,7 +22,7 @@ fn balance_and_freeze(reply: &NodeReply) -> (i128, bool) {
 fn lagging_follower_waits_for_the_leaders_height_or_says_that_it_lags() {
     let (mut cluster, leader) = Cluster::with_leader(3);
     let token =
-        cluster.send(leader, NodeRequest::Finalize { id: "up".into(), level: 2, force: false, timeout_ms: 3_000 });
+        cluster.send(leader, NodeRequest::from(LeaderRequest::Finalize { id: "up".into(), level: 2 }).within(3_000));
     cluster.run_ms(1_000);
     assert!(is_committed(&cluster.replies[leader][&token]));
     let follower = (leader + 1) % 3;

@@ -1,6 +1,6 @@
 //! The scheduling of attestations.
 
-use raftbank_api::Many;
+use raftbank_api::{Consistency, LeaderRequest, Many, Write};
 use raftbank_ledger::{Attestation, Prefix};
 
 use super::cluster::request;
@@ -21,7 +21,7 @@ fn batch(requests: impl Iterator<Item = Request>) -> NodeRequest {
     for request in requests {
         assert!(many.push(&request.encode()));
     }
-    NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 3_000 }
+    NodeRequest::from(Write::many(many.into_bytes())).within(3_000)
 }
 
 fn code(reply: &NodeReply) -> &str {
@@ -32,7 +32,7 @@ fn code(reply: &NodeReply) -> &str {
 fn at_level_3() -> (Cluster, usize) {
     let (mut cluster, leader) = Cluster::with_leader(3);
     assert_eq!(code(&cluster.execute(leader, "early", attest())), "upgrade_required");
-    let finalize = NodeRequest::Finalize { id: "raise".to_owned(), level: 3, force: false, timeout_ms: 3_000 };
+    let finalize = NodeRequest::from(LeaderRequest::Finalize { id: "raise".to_owned(), level: 3 }).within(3_000);
     assert!(is_committed(&response(&mut cluster, leader, finalize)));
     (cluster, leader)
 }
@@ -67,11 +67,13 @@ fn dry_runs_of_a_large_ledger_are_paced() {
     let (mut cluster, leader) = at_level_3();
     let accounts = (0..3_000).map(|number| request(&format!("o{number}"), open(&format!("c{number}"))));
     response(&mut cluster, leader, batch(accounts));
-    let dry_run = || NodeRequest::DryRun { request: request("a", attest()).encode(), by: String::new(), height_min: 0 };
+    let dry_run = || {
+        NodeRequest::from(Write { dry_run: Some(Consistency::Local), ..Write::one(request("a", attest()).encode()) })
+    };
     let first = cluster.send(leader, dry_run());
     let second = cluster.send(leader, dry_run());
     cluster.run_ms(100);
-    assert!(matches!(cluster.replies[leader][&first], NodeReply::DryRun { .. }));
+    assert!(matches!(cluster.replies[leader][&first], NodeReply::Executed(_)));
     assert_eq!(code(&cluster.replies[leader][&second]), "overloaded");
-    assert!(matches!(response(&mut cluster, leader, dry_run()), NodeReply::DryRun { .. }));
+    assert!(matches!(response(&mut cluster, leader, dry_run()), NodeReply::Executed(_)));
 }

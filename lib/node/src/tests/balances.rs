@@ -1,6 +1,7 @@
 //! Writes that also return the resulting balances.
 
-use raftbank_api::{NodeReply, NodeRequest, WriteOutcome};
+use super::cluster;
+use raftbank_api::{ExecutedReply, NodeRequest, Write, WriteOutcome};
 use raftbank_ledger::{Leg, Operation, RequestId};
 
 use super::cluster::{Cluster, account, balance_of, credit, decode, money, open, request, transfer};
@@ -13,17 +14,13 @@ fn id(id: &str) -> RequestId {
 
 fn write(name: &str, operation: Operation) -> NodeRequest {
     let request = request(name, operation).encode();
-    NodeRequest::WriteWithBalances { request, by: String::new(), timeout_ms: 3_000 }
+    NodeRequest::from(Write { with_details: true, ..Write::one(request) }).within(3_000)
 }
 
 /// Returns the account, balance and amount on hold of each row in a response.
 fn balances_in(cluster: &Cluster, at: usize, token: u64) -> Vec<(&str, i128, i128)> {
-    match &cluster.replies[at][&token] {
-        NodeReply::WrittenWithBalances { balances, .. } => {
-            balances.iter().map(|after| (after.account.as_str(), balance_of(&after.state), after.held)).collect()
-        }
-        other => panic!("{other:?}"),
-    }
+    let balances = &cluster::executed(&cluster.replies[at][&token]).balances;
+    balances.iter().map(|after| (after.account.as_str(), balance_of(&after.state), after.held)).collect()
 }
 
 /// Executes a write and returns the balances in its response.
@@ -72,7 +69,7 @@ fn any_node_returns_the_balances_of_the_affected_accounts() {
         assert_eq!(after(&mut cluster, at, &name("put"), put), []);
         let refused = cluster.send(at, write(&name("refused"), transfer("alice", &bob, 10_000)));
         cluster.run_ms(1_000);
-        let NodeReply::WrittenWithBalances { written, balances } = &cluster.replies[at][&refused] else { panic!() };
+        let ExecutedReply { written, balances, .. } = cluster::executed(&cluster.replies[at][&refused]);
         assert!(matches!(written.outcome, WriteOutcome::Refused { .. }));
         assert!(balances.is_empty());
     }

@@ -1,6 +1,7 @@
 //! Writes, reads, duplicates and partitions.
 
 use super::*;
+use raftbank_api::{AccountReply, Write};
 
 #[test]
 fn any_node_serves_writes_and_reads() {
@@ -18,7 +19,9 @@ fn any_node_serves_writes_and_reads() {
             let token = cluster.send(at, balance(&name));
             cluster.run_ms(100);
             let reply = &cluster.replies[at][&token];
-            let NodeReply::Balance(BalanceReply { state, pending: 0, .. }) = reply else { panic!("{reply:?}") };
+            let NodeReply::Account(AccountReply { balance: BalanceReply { state, pending: 0, .. }, .. }) = reply else {
+                panic!("{reply:?}")
+            };
             assert_eq!(balance_of(state), 5);
         }
         cluster.run_ms(500);
@@ -198,8 +201,7 @@ fn hard_proof_of_work_is_mined_by_the_runtime() {
 fn malformed_requests_reach_no_block() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.leader();
-    let token =
-        cluster.send(leader, NodeRequest::Write { request: vec![0xff; 40], by: String::new(), timeout_ms: 1_000 });
+    let token = cluster.send(leader, NodeRequest::from(Write::one(vec![0xff; 40])).within(1_000));
     assert!(matches!(cluster.replies[leader][&token], NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })));
     let token = cluster.send(leader, balance("no such name"));
     assert!(matches!(cluster.replies[leader][&token], NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })));

@@ -1,7 +1,8 @@
 //! Client batches: one frame, one response, and an outcome for each request.
 
 use raftbank_api::{
-    ApiError, BalanceReply, FailKind, Many, NodeReply, NodeRequest, WriteOutcome, WriteResult, Written,
+    AccountReply, ApiError, BalanceReply, Command, Consistency, FailKind, Many, NodeReply, NodeRequest, Requests,
+    StateQuery, Write, WriteOutcome, WriteResult, Written,
 };
 use raftbank_ledger::{Hash, MemberChange, Operation};
 
@@ -16,14 +17,14 @@ fn pack_within(timeout_ms: u32, requests: &[(&str, Operation)]) -> NodeRequest {
     for (id, operation) in requests {
         assert!(many.push(&request(id, operation.clone()).encode()));
     }
-    NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms }
+    NodeRequest::from(Write::many(many.into_bytes())).within(timeout_ms)
 }
 
 fn results(cluster: &mut Cluster, at: usize, requests: &[(&str, Operation)]) -> Vec<WriteResult> {
     let token = cluster.send(at, pack(requests));
     cluster.run_ms(4_000);
     match cluster.replies[at].remove(&token) {
-        Some(NodeReply::WrittenMany { results }) => results,
+        Some(NodeReply::WrittenMany { results, .. }) => results,
         other => panic!("{other:?}"),
     }
 }
@@ -90,7 +91,7 @@ fn batch_is_never_split_and_may_exceed_the_block_size() {
     }
     assert!(cluster.replies[leader].contains_key(&first));
     let heights = tokens.map(|token| match &cluster.replies[leader][&token] {
-        NodeReply::WrittenMany { results } => match results[..] {
+        NodeReply::WrittenMany { results, .. } => match results[..] {
             [Ok(Written { height, .. }), .., Ok(Written { height: last, .. })] => (height, last),
             [Ok(Written { height, .. })] => (height, height),
             _ => panic!("{results:?}"),
@@ -111,7 +112,9 @@ fn malformed_request_fails_its_whole_batch() {
         let packed = many.into_bytes();
         // A user who may send a batch must not be able to change the members with it.
         let refound = MemberChange::Refound { number: 1, identity: Hash([1; 32]) };
-        let NodeRequest::WriteMany { requests: members, .. } = pack(&[("m", Operation::Member(refound))]) else {
+        let Command::Write(Write { requests: Requests::Many(members), .. }) =
+            pack(&[("m", Operation::Member(refound))]).command
+        else {
             panic!()
         };
         for (requests, expected) in [
@@ -120,7 +123,7 @@ fn malformed_request_fails_its_whole_batch() {
             (packed[..9].to_vec(), "bad_batch"),
             (Vec::new(), "bad_batch"),
         ] {
-            let batch = NodeRequest::WriteMany { requests, by: String::new(), timeout_ms: 3_000 };
+            let batch = NodeRequest::from(Write::many(requests)).within(3_000);
             let token = cluster.send(node, batch);
             cluster.run_ms(100);
             let reply = cluster.replies[node].remove(&token);
@@ -139,10 +142,16 @@ fn batch_counts_as_pending_until_its_response() {
     cluster.stall_syncs(0..3);
     let token = cluster.send(leader, pack(&[("b", credit("alice", 5)), ("c", credit("alice", 6))]));
     let local = |cluster: &mut Cluster| {
-        let request = NodeRequest::Balance { account: "alice".into(), local: true, timeout_ms: 1 };
+        let request = NodeRequest::read(
+            StateQuery::Account { account: "alice".into(), with_metadata: false },
+            Consistency::Local,
+        )
+        .within(1);
         let token = cluster.send(leader, request);
         match cluster.replies[leader].remove(&token) {
-            Some(NodeReply::Balance(BalanceReply { state, pending, .. })) => (balance_of(&state), pending),
+            Some(NodeReply::Account(AccountReply { balance: BalanceReply { state, pending, .. }, .. })) => {
+                (balance_of(&state), pending)
+            }
             other => panic!("{other:?}"),
         }
     };
@@ -173,8 +182,8 @@ fn forwarded_batch_times_out_as_unknown_and_unsent_one_as_not_executed() {
     let token = cluster.send(follower, pack(&[("b", credit("alice", 5)), ("c", credit("alice", 5))]));
     let read = cluster.send(follower, balance("alice"));
     cluster.run_ms(2_000);
-    assert!(matches!(&cluster.replies[follower][&token], NodeReply::WrittenMany { results } if results.len() == 2));
-    assert!(matches!(&cluster.replies[follower][&read], NodeReply::Balance(_)));
+    assert!(matches!(&cluster.replies[follower][&token], NodeReply::WrittenMany { results, .. } if results.len() == 2));
+    assert!(matches!(&cluster.replies[follower][&read], NodeReply::Account(_)));
     assert_eq!(cluster.balance_at(follower, "alice"), Some(10));
 }
 
@@ -188,7 +197,7 @@ fn deposed_leader_forwards_its_batches() {
     cluster.run_ms(6_000);
     let reply = &cluster.replies[leader][&token];
     assert!(
-        matches!(reply, NodeReply::WrittenMany { results } if results.iter().all(|result| code(result) == "committed")),
+        matches!(reply, NodeReply::WrittenMany { results, .. } if results.iter().all(|result| code(result) == "committed")),
         "{reply:?}"
     );
     cluster.assert_same_tips();

@@ -24,7 +24,7 @@ fn append_record(term: Term, prev_term: Term, commit: Index, record: Record) -> 
 }
 
 fn inject(cluster: &mut Cluster, from: usize, to: usize, message: Message) {
-    cluster.inject(from, to, Body::Consensus(message));
+    cluster.inject(from, to, Body::Consensus { level: 1, message });
 }
 
 /// Returns a cluster of three with one block, its leader, an honest follower and a lying one.
@@ -135,7 +135,7 @@ fn leader_that_sends_invalid_records_is_replaced() {
         while let Some((from, to, payload)) = cluster.wire.pop_front() {
             let body = decode(&payload).body;
             match body {
-                Body::Consensus(message)
+                Body::Consensus { message, .. }
                     if from == old && message.records().iter().any(|record| record.entry.is_some()) =>
                 {
                     garbled += 1;
@@ -189,7 +189,7 @@ fn false_outcome_from_the_leader_is_not_passed_on() {
     let duplicate = false;
     let result = Ok(Written { outcome: outcome.clone(), height, index, duplicate });
     lie(&mut cluster, 1, NodeReply::Written(Written { outcome, height, index, duplicate }));
-    lie(&mut cluster, 2, NodeReply::WrittenMany { results: vec![result] });
+    lie(&mut cluster, 2, NodeReply::WrittenMany { results: vec![result], causes: Vec::new() });
     let reused =
         NodeReply::Failed(ApiError { kind: FailKind::Refused, code: "id_reused".into(), message: "another id".into() });
     lie(&mut cluster, 1, reused);

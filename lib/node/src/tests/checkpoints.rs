@@ -1,6 +1,7 @@
 //! Checkpoints: who signs what, whose signatures count, and forged signatures.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
+use super::cluster;
+use raftbank_api::{ApiError, Consistency, FailKind, NodeQuery, NodeReply, NodeRequest, StateQuery};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Head, KeyKind, Keys, SignerKey};
@@ -62,7 +63,7 @@ fn setup(members: usize) -> (Cluster, usize) {
 }
 
 fn checkpoint(size_min: u64, timeout_ms: u32) -> NodeRequest {
-    NodeRequest::Checkpoint { size_min, timeout_ms }
+    NodeRequest::from(NodeQuery::Checkpoint { size_min }).within(timeout_ms)
 }
 
 #[test]
@@ -307,15 +308,11 @@ fn reconnected_peer_receives_the_checkpoint() {
 fn find_returns_the_position_of_a_request() {
     let (mut cluster, leader) = setup(3);
     for at in 0..3 {
-        let token = cluster.send(at, NodeRequest::Find { id: "open".into() });
-        assert_eq!(cluster.replies[at][&token], NodeReply::Found { height: 1, index: 0 });
+        let token = cluster.send(at, NodeRequest::read(StateQuery::Ids(vec!["open".into()]), Consistency::Local));
+        assert_eq!(cluster::position(&cluster.replies[at][&token]), Some((1, 0)));
     }
-    let token = cluster.send(leader, NodeRequest::Find { id: "nobody".into() });
-    let reply = &cluster.replies[leader][&token];
-    assert!(
-        matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Refused, code, .. }) if code == "unknown_request"),
-        "{reply:?}"
-    );
-    let token = cluster.send(leader, NodeRequest::Find { id: "no id\n".into() });
-    assert!(matches!(&cluster.replies[leader][&token], NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })));
+    for id in ["nobody", "no id\n"] {
+        let token = cluster.send(leader, NodeRequest::read(StateQuery::Ids(vec![id.into()]), Consistency::Local));
+        assert_eq!(cluster::position(&cluster.replies[leader][&token]), None);
+    }
 }

@@ -2,6 +2,7 @@
 
 use super::cluster::request;
 use super::*;
+use raftbank_api::Write;
 
 const HOUR_MS: i64 = 3_600_000;
 const YEARS_MS: i64 = 5 * 365 * 24 * HOUR_MS;
@@ -44,7 +45,7 @@ fn dated_payment_does_not_move_a_timestamp_past_the_leeway() {
     let height = cluster.node(leader).state().tip().height;
     for (id, date) in [("first", None), ("dated", Some(raftbank_ledger::Day::of(sent_ms)))] {
         let request = request(id, credit("alice", 1)).dated(date).unwrap().encode();
-        cluster.send(leader, NodeRequest::Write { request, by: String::new(), timeout_ms: 3_000 });
+        cluster.send(leader, NodeRequest::from(Write::one(request)).within(3_000));
     }
     cluster.run_ms(100);
     let tip = cluster.node(leader).state().tip();

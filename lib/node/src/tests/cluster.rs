@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use raftbank_api::{Diagnosis, NodeReply, NodeRequest, StatusReply, WatchEvent, WriteOutcome, Written};
-use raftbank_consensus::{NodeId, Role, Write};
+use raftbank_api::{
+    Consistency, Diagnosis, LeaderRequest, NodeQuery, NodeReply, NodeRequest, StateQuery, StatusReply, WatchEvent,
+    Write, WriteOutcome, Written,
+};
+use raftbank_consensus::{NodeId, Role};
 use raftbank_ledger::{
     Account, AccountState, Amount, Asset, Balance, Block, MemberChange, Money, Operation, Request, RequestId,
 };
@@ -127,7 +130,7 @@ impl Cluster {
     /// Raises the feature level, and runs until the backfill is done.
     pub fn finalize(&mut self, leader: usize, level: u32) {
         let id = format!("level-{level}");
-        let token = self.send(leader, NodeRequest::Finalize { id, level, force: false, timeout_ms: 3_000 });
+        let token = self.send(leader, NodeRequest::from(LeaderRequest::Finalize { id, level }).within(3_000));
         self.run_ms(200);
         assert!(is_committed(&self.replies[leader][&token]));
     }
@@ -224,7 +227,7 @@ impl Cluster {
     fn write_queued(&mut self, id: usize) {
         for batch in self.hosts[id].queued_writes() {
             for write in &batch.writes {
-                let Write::Splice { from, records } = write else { continue };
+                let raftbank_consensus::Write::Splice { from, records } = write else { continue };
                 self.log_ends[id] = records.last().map_or(from - 1, |last| last.index);
                 let entries = records.iter().filter_map(|record| record.entry.as_ref());
                 self.written[id].extend(entries.map(|entry| Block::decode(entry).unwrap()));
@@ -317,7 +320,7 @@ impl Cluster {
     pub fn send(&mut self, id: usize, request: NodeRequest) -> u64 {
         self.next_token += 1;
         let token = self.next_token;
-        self.event(id, Event::Request { token, request: request.into() });
+        self.event(id, Event::Request { token, request });
         self.deliver();
         token
     }
@@ -331,15 +334,15 @@ impl Cluster {
     }
 
     pub fn status(&mut self, at: usize) -> StatusReply {
-        let token = self.send(at, NodeRequest::Status);
+        let token = self.send(at, NodeRequest::STATUS);
         match self.replies[at].remove(&token) {
-            Some(NodeReply::Status(status)) => status,
+            Some(NodeReply::Status(status)) => *status,
             other => panic!("{other:?}"),
         }
     }
 
     pub fn diagnosis(&mut self, at: usize) -> Diagnosis {
-        let token = self.send(at, NodeRequest::Diagnose);
+        let token = self.send(at, NodeRequest::from(NodeQuery::Diagnose));
         match self.replies[at].remove(&token) {
             Some(NodeReply::Diagnosis(diagnosis)) => *diagnosis,
             other => panic!("{other:?}"),
@@ -419,7 +422,7 @@ impl Cluster {
     /// Sends a membership change, and returns the response.
     pub fn change_members(&mut self, at: usize, id: &str, change: MemberChange, force: bool) -> NodeReply {
         let request = request(id, Operation::Member(change)).encode();
-        let request = NodeRequest::ChangeMembers { request, by: String::new(), force, timeout_ms: 3_000 };
+        let request = NodeRequest::from(Write { force, ..Write::one(request) }).within(3_000);
         let token = self.send(at, request);
         self.await_reply(at, token);
         self.replies[at].get(&token).cloned().expect("every request gets a response by its deadline")
@@ -466,7 +469,7 @@ pub fn request(id: &str, operation: Operation) -> Request {
 }
 
 pub fn write(id: &str, operation: Operation, timeout_ms: u32) -> NodeRequest {
-    NodeRequest::Write { request: request(id, operation).encode(), by: String::new(), timeout_ms }
+    NodeRequest::from(Write::one(request(id, operation).encode())).within(timeout_ms)
 }
 
 pub fn open(name: &str) -> Operation {
@@ -486,5 +489,27 @@ pub fn is_committed(reply: &NodeReply) -> bool {
 }
 
 pub fn balance(name: &str) -> NodeRequest {
-    NodeRequest::Balance { account: name.into(), local: false, timeout_ms: 2_000 }
+    NodeRequest::read(StateQuery::Account { account: name.into(), with_metadata: false }, Consistency::Linearizable)
+        .within(2_000)
+}
+
+/// The details in the response to a write or a dry run.
+pub(super) fn executed(reply: &NodeReply) -> &raftbank_api::ExecutedReply {
+    let NodeReply::Executed(executed) = reply else { panic!("{reply:?}") };
+    executed
+}
+
+/// The height and index under the only id of a lookup.
+pub(super) fn position(reply: &NodeReply) -> Option<(u64, u32)> {
+    let NodeReply::Ids(ids) = reply else { panic!("{reply:?}") };
+    ids.rows[0].position
+}
+
+/// The refunded amount and the latest refund under each id of a lookup.
+pub(super) fn refunded(reply: &NodeReply) -> Vec<Option<(u64, String)>> {
+    let NodeReply::Ids(ids) = reply else { panic!("{reply:?}") };
+    let totals = ids.rows.iter().map(|row| raftbank_ledger::Returned::decode(row.refunded.as_ref()?).ok());
+    totals
+        .map(|total| total.filter(|total| total.is_refunded()).map(|total| (total.amount, total.by.to_string())))
+        .collect()
 }

@@ -1,6 +1,5 @@
 //! Costly requests do not occupy a node for long at a time.
 
-use raftbank_api::route::Routed;
 use raftbank_ledger::{Leg, Step};
 
 use super::cluster::{Cluster, account, credit, money, request};
@@ -30,7 +29,7 @@ fn heartbeats_overtake_a_backlog_of_requests_which_keeps_its_order() {
     let (mut cluster, leader) = Cluster::with_leader(3);
     let mut now = cluster.now(leader);
     let host = &mut cluster.hosts[leader];
-    let run = |token| Event::Request { token, request: Routed::from(dry_run(&request("try", credit("alice", 1)))) };
+    let run = |token| Event::Request { token, request: dry_run(&request("try", credit("alice", 1))) };
     for token in 0..8 {
         host.driver.push(run(token));
     }

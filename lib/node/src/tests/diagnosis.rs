@@ -30,7 +30,7 @@ fn members_know_each_others_versions_and_clocks() {
 fn drop_reason_is_shown_until_a_valid_message_arrives() {
     let mut cluster = Cluster::new(3);
     cluster.leader();
-    let beacon = |height| Body::Beacon { height, software: String::new(), members: 1, is_out_of_space: false };
+    let beacon = |height| Body::Beacon(Box::new(crate::testing::beacon(height)));
     let member = |cluster: &mut Cluster| cluster.diagnosis(0).members.swap_remove(1);
     let refused = |cluster: &mut Cluster| {
         let member = member(cluster);
@@ -64,7 +64,10 @@ fn peer_version_is_truncated_and_sanitized() {
     cluster.inject(
         1,
         0,
-        Body::Beacon { height: 0, software: "\x1b]0;é".repeat(100_000), members: 1, is_out_of_space: false },
+        Body::Beacon(Box::new(crate::message::Beacon {
+            software: "\x1b]0;é".repeat(100_000),
+            ..crate::testing::beacon(0)
+        })),
     );
     let software = cluster.diagnosis(0).members[1].software.clone().unwrap();
     assert!(software.len() <= SOFTWARE_BYTES_MAX, "{software}");

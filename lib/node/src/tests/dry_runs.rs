@@ -1,6 +1,6 @@
 //! Dry runs, and requests of feature level 2.
 
-use raftbank_api::Many;
+use raftbank_api::{Consistency, ExecutedReply, LeaderRequest, Many, Write};
 use raftbank_ledger::{Entry, Leg, Metadata, Request, Step, Transaction};
 
 use super::cluster::{money, request};
@@ -13,17 +13,17 @@ pub(super) fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -
 }
 
 pub(super) fn dry_run(request: &Request) -> NodeRequest {
-    NodeRequest::DryRun { request: request.encode(), by: "ann".to_owned(), height_min: 0 }
+    NodeRequest::from(Write { by: "ann".to_owned(), dry_run: Some(Consistency::Local), ..Write::one(request.encode()) })
 }
 
 pub(super) fn write(request: &Request) -> NodeRequest {
-    NodeRequest::WriteWithBalances { request: request.encode(), by: "ann".to_owned(), timeout_ms: 3_000 }
+    NodeRequest::from(Write { by: "ann".to_owned(), with_details: true, ..Write::one(request.encode()) }).within(3_000)
 }
 
 pub(super) fn batch(request: &Request) -> NodeRequest {
     let mut many = Many::default();
     many.push(&request.encode());
-    NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 3_000 }
+    NodeRequest::from(Write::many(many.into_bytes())).within(3_000)
 }
 
 pub(super) fn error(reply: NodeReply) -> String {
@@ -38,7 +38,7 @@ pub(super) fn transaction(id: &str, steps: Vec<Step>) -> Request {
 /// `alice` has 100, of which the hold `order` reserves 30 for `bob`. Returns a follower.
 pub(super) fn at_level_2() -> (Cluster, usize) {
     let (mut cluster, leader) = Cluster::with_leader(3);
-    let finalize = NodeRequest::Finalize { id: "raise".to_owned(), level: 2, force: false, timeout_ms: 3_000 };
+    let finalize = NodeRequest::from(LeaderRequest::Finalize { id: "raise".to_owned(), level: 2 }).within(3_000);
     assert!(is_committed(&response(&mut cluster, leader, finalize)));
     assert!(is_committed(&cluster.execute(leader, "in", credit("alice", 100))));
     assert!(is_committed(&cluster.execute(leader, "bob", open("bob"))));
@@ -58,21 +58,20 @@ fn dry_run_predicts_the_write_and_leaves_its_id_free() {
         let hold = RequestId::parse("order").unwrap();
         let capture = transaction("capture", vec![Step::Post { hold, amount: None, memo: String::new() }]);
         let height = cluster.node(at).state().tip().height;
-        let NodeReply::DryRun { written, entry, balances } = response(&mut cluster, at, dry_run(&capture)) else {
-            panic!()
-        };
-        assert_eq!(Entry::decode(&entry).unwrap().request.transaction().unwrap().effects[0].amount, money(30));
+        let predicted = response(&mut cluster, at, dry_run(&capture));
+        let ExecutedReply { entry, balances, .. } = cluster::executed(&predicted);
+        assert_eq!(Entry::decode(entry).unwrap().request.transaction().unwrap().effects[0].amount, money(30));
         let reported: Vec<_> =
             balances.iter().map(|after| (&*after.account, balance_of(&after.state), after.held)).collect();
         assert_eq!(reported, [("alice", 70, 0), ("bob", 30, 0)]);
         assert_eq!((cluster.node(at).state().tip().height, cluster.balance_at(at, "bob")), (height, Some(0)));
-        assert_eq!(response(&mut cluster, at, write(&capture)), NodeReply::WrittenWithBalances { written, balances });
+        assert_eq!(response(&mut cluster, at, write(&capture)), predicted);
 
         for node in (0..3).filter(|_| evicts) {
             cluster.evict(node);
         }
         let again = response(&mut cluster, at, dry_run(&capture));
-        assert!(matches!(again, NodeReply::DryRun { written: Written { duplicate: true, .. }, .. }), "{again:?}");
+        assert!(cluster::executed(&again).written.duplicate, "{again:?}");
         for id in ["capture", "order"] {
             assert_eq!(error(response(&mut cluster, at, dry_run(&request(id, credit("bob", 1))))), "id_reused");
             assert_eq!(error(response(&mut cluster, at, write(&request(id, credit("bob", 1))))), "id_reused");
@@ -85,11 +84,9 @@ fn dry_run_predicts_the_write_and_leaves_its_id_free() {
 fn dry_run_is_refused_like_the_write() {
     let (mut cluster, at) = at_level_2();
     let too_much = dry_run(&request("t", transfer("alice", "bob", 71)));
-    let NodeReply::DryRun { written, balances, .. } = response(&mut cluster, at, too_much) else { panic!() };
+    let ExecutedReply { written, balances, .. } = cluster::executed(&response(&mut cluster, at, too_much)).clone();
     assert!(matches!(written.outcome, WriteOutcome::Refused { code, .. } if code == "insufficient_funds"));
     assert!(balances.is_empty());
-    let ahead = NodeRequest::DryRun { request: request("t", open("x")).encode(), by: String::new(), height_min: 99 };
-    assert_eq!(error(response(&mut cluster, at, ahead)), "lagging");
     let void = transaction("v", vec![Step::Void { hold: RequestId::parse("order").unwrap() }]);
     assert_eq!(error(response(&mut cluster, at, batch(&void))), "bad_request");
 }
@@ -120,7 +117,7 @@ fn dry_run_uses_block_time_whatever_the_clock_of_its_node() {
             Operation::Post { pending: RequestId::parse("order").unwrap(), amount: None, memo: String::new() };
         [capture, transfer("alice", "bob", 100)].map(|operation| {
             match response(cluster, at, dry_run(&request("try", operation))) {
-                NodeReply::DryRun { written, .. } => is_committed(&NodeReply::Written(written)),
+                NodeReply::Executed(run) => is_committed(&NodeReply::Written(run.written)),
                 other => panic!("{other:?}"),
             }
         })

@@ -18,7 +18,7 @@ fn three() -> (Cluster, [usize; 3]) {
 fn flags(cluster: &Cluster, at: usize, token: u64) -> Vec<bool> {
     match &cluster.replies[at][&token] {
         NodeReply::Written(written) => vec![written.duplicate],
-        NodeReply::WrittenMany { results } => results.iter().map(|row| row.as_ref().unwrap().duplicate).collect(),
+        NodeReply::WrittenMany { results, .. } => results.iter().map(|row| row.as_ref().unwrap().duplicate).collect(),
         other => panic!("{other:?}"),
     }
 }
@@ -92,17 +92,4 @@ fn follower_that_cannot_reach_the_leader_reports_the_outcome_at_its_deadline() {
     assert_eq!(cluster.node(follower).role().1, Some(NodeId::at(leader)));
     let reply = &cluster.replies[follower][&retry];
     assert!(matches!(reply, NodeReply::Written(Written { duplicate: true, .. })), "{reply:?}");
-}
-
-#[test]
-fn older_follower_gets_no_announcement() {
-    let (mut cluster, [_, old, _]) = three();
-    cluster.restart(old, |config| config.level_max = 2);
-    cluster.run_ms(1_000);
-    cluster.event(old, Event::Request { token: u64::MAX, request: write("rent", credit("alice", 5), 3_000).into() });
-    while let Some((from, to, payload)) = cluster.wire.pop_front() {
-        assert!(decode(&payload).body.level() <= 2);
-        cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
-    }
-    assert_eq!(flags(&cluster, old, u64::MAX), [false]);
 }

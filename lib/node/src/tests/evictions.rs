@@ -1,6 +1,6 @@
 //! Nodes that have evicted old requests, and whose lookups may be slow.
 
-use raftbank_api::STOPPING;
+use raftbank_api::{AccountReply, Consistency, LeaderRequest, STOPPING, StateQuery, Write};
 use raftbank_ledger::{MemberChange, MemberKey, Original, Pending, PendingStatus, Step, Transaction};
 
 use super::batches::pack;
@@ -54,15 +54,15 @@ fn height(cluster: &Cluster, at: usize) -> u64 {
 }
 
 fn find(id: &str) -> NodeRequest {
-    NodeRequest::Find { id: id.to_owned() }
+    NodeRequest::read(StateQuery::Ids(vec![id.to_owned()]), Consistency::Local)
 }
 
 /// Returns the accounts and balances in the response to a duplicate.
 fn balances(cluster: &mut Cluster, at: usize, id: &str, operation: Operation) -> Vec<(String, i128)> {
     let request = request(id, operation).encode();
-    match response(cluster, at, NodeRequest::WriteWithBalances { request, by: String::new(), timeout_ms: 3_000 }) {
-        NodeReply::WrittenWithBalances { written: Written { duplicate: true, .. }, balances } => {
-            balances.into_iter().map(|after| (after.account, balance_of(&after.state))).collect()
+    match response(cluster, at, NodeRequest::from(Write { with_details: true, ..Write::one(request) }).within(3_000)) {
+        NodeReply::Executed(reply) if reply.written.duplicate => {
+            reply.balances.into_iter().map(|after| (after.account, balance_of(&after.state))).collect()
         }
         other => panic!("{other:?}"),
     }
@@ -77,7 +77,7 @@ fn evicted_id_is_a_duplicate_or_reused_at_every_node() {
         assert_eq!(code(&response(&mut cluster, at, write("pay", credit("alice", 1), 3_000))), "id_reused");
         let reported = balances(&mut cluster, at, "pay", credit("alice", 100));
         assert_eq!(reported, [("alice".to_owned(), 100), ("world".to_owned(), -100)]);
-        assert_eq!(response(&mut cluster, at, find("pay")), NodeReply::Found { height: 2, index: 0 });
+        assert_eq!(cluster::position(&response(&mut cluster, at, find("pay"))), Some((2, 0)));
         assert_eq!(code(&response(&mut cluster, at, find("never"))), "unknown_request");
     }
     assert_eq!(height(&cluster, leader), 2, "they need no block");
@@ -88,7 +88,7 @@ fn batch_mixes_evicted_and_new_ids() {
     let (mut cluster, leader, follower) = evicted();
     for (at, new, height) in [(leader, "first", 3), (follower, "second", 4)] {
         let batch = pack(&[("pay", credit("alice", 100)), (new, credit("alice", 1)), ("open", credit("alice", 1))]);
-        let NodeReply::WrittenMany { results } = response(&mut cluster, at, batch) else { panic!() };
+        let NodeReply::WrittenMany { results, .. } = response(&mut cluster, at, batch) else { panic!() };
         assert_eq!(results[..2], [Ok(committed(2, true)), Ok(committed(height, false))]);
         assert_eq!(results[2].as_ref().unwrap_err().code, "id_reused");
     }
@@ -139,11 +139,20 @@ fn evicted_holds_and_refunds_still_count() {
         assert_ne!(code(&cluster.execute(at, &format!("refund-{at}"), refund(41))), "committed");
         assert_eq!(balances(&mut cluster, at, "post", post()), [("alice".to_owned(), 1_010), ("bob".to_owned(), 30)]);
         let ids = || vec!["hold".to_owned(), "pay".to_owned()];
-        let NodeReply::Held(held) = response(&mut cluster, at, NodeRequest::HeldById { ids: ids() }) else { panic!() };
-        let statuses: Vec<_> = held.rows.iter().map(|row| Pending::decode(&row.pending).unwrap().status).collect();
+        let NodeReply::Ids(held) =
+            response(&mut cluster, at, NodeRequest::read(StateQuery::Ids(ids()), Consistency::Local))
+        else {
+            panic!()
+        };
+        let statuses: Vec<_> = held
+            .rows
+            .iter()
+            .filter_map(|row| row.hold.as_ref())
+            .map(|hold| Pending::decode(hold).unwrap().status)
+            .collect();
         assert_eq!(statuses, [PendingStatus::Posted]);
-        let refunds = response(&mut cluster, at, NodeRequest::Returned { ids: ids() });
-        assert_eq!(refunds, NodeReply::Returned { rows: vec![None, Some((60, "refund".to_owned()))] });
+        let refunds = response(&mut cluster, at, NodeRequest::read(StateQuery::Ids(ids()), Consistency::Local));
+        assert_eq!(cluster::refunded(&refunds), [None, Some((60, "refund".to_owned()))]);
     }
     assert!(is_committed(&cluster.execute(follower, "rest", refund(40))));
     cluster.assert_same_tips();
@@ -170,7 +179,8 @@ fn duplicate_has_the_balances_of_a_hold_that_is_evicted_during_its_lookup() {
 
         cluster.slow_lookups.insert(at, Vec::new());
         let request = request("part", part).encode();
-        let token = cluster.send(at, NodeRequest::WriteWithBalances { request, by: String::new(), timeout_ms: 3_000 });
+        let token =
+            cluster.send(at, NodeRequest::from(Write { with_details: true, ..Write::one(request) }).within(3_000));
         cluster.run_ms(20);
         let late = cluster.slow_lookups.remove(&at).unwrap();
         assert_eq!(late.len(), 1);
@@ -182,7 +192,7 @@ fn duplicate_has_the_balances_of_a_hold_that_is_evicted_during_its_lookup() {
         }
         cluster.run_ms(100);
 
-        let NodeReply::WrittenWithBalances { balances, .. } = &cluster.replies[at][&token] else { panic!() };
+        let balances = &cluster::executed(&cluster.replies[at][&token]).balances;
         assert!(balances.iter().map(|row| &row.account).eq(["alice", "bob"]), "{is_leader}: {balances:?}");
     }
 }
@@ -205,7 +215,7 @@ fn retried_membership_change_gets_its_original_outcome() {
 #[test]
 fn retried_finalize_gets_its_original_outcome() {
     let (mut cluster, leader, follower) = evicted();
-    let finalize = |id: &str| NodeRequest::Finalize { id: id.to_owned(), level: 2, force: false, timeout_ms: 3_000 };
+    let finalize = |id: &str| NodeRequest::from(LeaderRequest::Finalize { id: id.to_owned(), level: 2 }).within(3_000);
     assert_eq!(response(&mut cluster, leader, finalize("raise")), NodeReply::Written(committed(3, false)));
     evict_all(&mut cluster);
     for at in [leader, follower] {
@@ -222,7 +232,7 @@ fn leader_sends_heartbeats_and_serves_reads_during_a_slow_lookup() {
     cluster.slow_lookups.insert(leader, Vec::new());
     let token = cluster.write_within(10_000, leader, "new", credit("alice", 1));
     cluster.run_ms(3_000);
-    assert!(matches!(response(&mut cluster, follower, balance("alice")), NodeReply::Balance(_)));
+    assert!(matches!(response(&mut cluster, follower, balance("alice")), NodeReply::Account(_)));
     assert_eq!((roles(&cluster), cluster.replies[leader].get(&token)), (before, None));
     assert_eq!(cluster.complete_lookups(leader), 1);
     assert_eq!(cluster.replies[leader][&token], NodeReply::Written(committed(3, false)));
@@ -251,14 +261,17 @@ fn paused_follower_resumes_in_order() {
     let (mut cluster, leader, follower) = evicted();
     cluster.slow_lookups.insert(follower, Vec::new());
     cluster.write(leader, "first", credit("alice", 1));
-    let local = || NodeRequest::Balance { account: "alice".into(), local: true, timeout_ms: 2_000 };
+    let local = || {
+        NodeRequest::read(StateQuery::Account { account: "alice".into(), with_metadata: false }, Consistency::Local)
+            .within(2_000)
+    };
     cluster.run_ms(60);
     let early = cluster.send(follower, local());
     cluster.write(leader, "second", credit("alice", 1));
     cluster.run_ms(60);
     let late = cluster.send(follower, local());
     let seen = |cluster: &Cluster, token| match cluster.replies[follower].get(&token) {
-        Some(NodeReply::Balance(reply)) => Some(balance_of(&reply.state)),
+        Some(NodeReply::Account(AccountReply { balance: reply, .. })) => Some(balance_of(&reply.state)),
         _ => None,
     };
     assert!(cluster.node(follower).is_paused());
@@ -301,8 +314,8 @@ fn eviction_between_lookup_and_execution_causes_a_second_lookup() {
     assert!(!cluster.replies[leader].contains_key(&found));
     assert_eq!(cluster.complete_lookups(leader), 2);
     let results = vec![Ok(committed(4, false)), Ok(committed(3, true))];
-    assert_eq!(cluster.replies[leader][&batch], NodeReply::WrittenMany { results });
-    assert_eq!(cluster.replies[leader][&found], NodeReply::Found { height: 3, index: 0 });
+    assert_eq!(cluster.replies[leader][&batch], NodeReply::WrittenMany { results, causes: Vec::new() });
+    assert_eq!(cluster::position(&cluster.replies[leader][&found]), Some((3, 0)));
     assert_eq!(cluster.balance_at(leader, "alice"), Some(106));
 }
 
@@ -315,7 +328,7 @@ fn follower_repeats_a_lookup_that_an_eviction_overtook() {
     cluster.evict(follower);
     assert_eq!([cluster.complete_lookups(follower), cluster.complete_lookups(follower)], [1, 1]);
     let results = vec![Ok(committed(2, true)), Ok(committed(3, true))];
-    assert_eq!(cluster.replies[follower][&token], NodeReply::WrittenMany { results });
+    assert_eq!(cluster.replies[follower][&token], NodeReply::WrittenMany { results, causes: Vec::new() });
 }
 
 #[test]
@@ -344,7 +357,7 @@ fn lookups_for_clients_are_bounded() {
     assert_eq!(code(&response(&mut cluster, alone, find("pay"))), "overloaded");
     assert_eq!(code(&response(&mut cluster, alone, write("new", credit("alice", 1), 50))), "no_leader");
     assert_eq!(cluster.complete_lookups(alone), LOOKUPS_MAX);
-    assert!(tokens.iter().all(|token| cluster.replies[alone][token] == NodeReply::Found { height: 2, index: 0 }));
+    assert!(tokens.iter().all(|token| cluster::position(&cluster.replies[alone][token]) == Some((2, 0))));
     cluster.send(alone, find("pay"));
     assert_eq!(cluster.complete_lookups(alone), 1, "there is room again");
 }

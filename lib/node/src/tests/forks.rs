@@ -1,6 +1,6 @@
 //! Two ledgers are named and kept apart, and a stray node harms no quorum.
 
-use raftbank_api::{Finding, Reply};
+use raftbank_api::{Finding, NodeQuery, Reply};
 use raftbank_consensus::Promise;
 use raftbank_log::MemoryDisk;
 
@@ -121,7 +121,7 @@ fn reverted_quorum_and_intact_member_both_name_the_fork() {
 fn forked_node_confirms_no_retry_once_it_is_isolated() {
     let (mut cluster, _) = Cluster::pipelined(3);
     revert_pair(&mut cluster, 3, 2);
-    let watch = cluster.send(2, NodeRequest::Watch(raftbank_api::Interest::Blocks));
+    let watch = cluster.send(2, NodeRequest::from(NodeQuery::Watch(raftbank_api::Interest::Blocks)));
     cluster.blocked.clear();
     cluster.run_ms(4_000);
     assert_eq!(cluster.replies[2][&watch].error().unwrap().code, "forked");

@@ -1,5 +1,6 @@
 //! A member that is out of disk space does not work, although it still stores what it gets.
 
+use raftbank_api::LeaderRequest;
 use raftbank_api::member_health::Condition;
 use raftbank_ledger::MemberChange;
 
@@ -130,7 +131,7 @@ fn leadership_goes_to_no_full_voter() {
             let (mut cluster, leader) = Cluster::pipelined(3);
             let full = (leader + offset) % 3;
             set_full(&mut cluster, full, true);
-            let lead = NodeRequest::Lead { node: name(full as u8).to_string(), timeout_ms: 1_000 };
+            let lead = NodeRequest::from(LeaderRequest::Lead(name(full as u8).to_string())).within(1_000);
             let token = cluster.send(leader, lead);
             assert_refused_for_space(&cluster.replies[leader][&token], "member_behind");
 

@@ -1,11 +1,10 @@
 //! A node that is refused, disputed, behind or isolated reports that in `status`, in `doctor` and once in its log.
 
-use raftbank_api::{Finding, Level, NodeReply, NodeRequest, RelayConnection};
+use raftbank_api::{Consistency, Finding, Level, NodeReply, NodeRequest, RelayConnection, StateQuery};
 use raftbank_consensus::NodeId;
 
 use super::cluster::{Cluster, account, credit, is_committed};
-use crate::message::DropReason;
-use crate::message::{Body, Envelope};
+use crate::message::{Body, DropReason, Envelope};
 use crate::testing::linked;
 use crate::{Event, LinkChange};
 
@@ -170,7 +169,11 @@ fn follower_reports_a_broken_link_to_the_leader() {
     let (mut cluster, leader) = Cluster::with_leader(3);
     let follower = (leader + 1) % 3;
     cluster.blocked.insert((follower, leader));
-    let request = NodeRequest::Balance { account: "alice".into(), local: false, timeout_ms: 10_000 };
+    let request = NodeRequest::read(
+        StateQuery::Account { account: "alice".into(), with_metadata: false },
+        Consistency::Linearizable,
+    )
+    .within(10_000);
     let token = cluster.send(follower, request);
     cluster.run_ms(3_000);
     let reported = finding(&mut cluster, follower, "cluster.answers");
@@ -179,7 +182,7 @@ fn follower_reports_a_broken_link_to_the_leader() {
     assert!(reported.message.starts_with(&expected), "{reported:?}");
     cluster.blocked.clear();
     cluster.run_ms(1_000);
-    assert!(matches!(cluster.replies[follower][&token], NodeReply::Balance(_)));
+    assert!(matches!(cluster.replies[follower][&token], NodeReply::Account(_)));
     assert_eq!(findings(&mut cluster, follower), []);
 }
 
@@ -192,7 +195,7 @@ fn idle_members_learn_of_a_link_that_is_broken_in_one_direction() {
         cluster.blocked.insert(if is_to_leader { (cut, leader) } else { (leader, cut) });
         cluster.run_ms(4_000);
         let unlinked = |id: usize| {
-            let status = cluster.node(id).status();
+            let status = cluster.node(id).status(false);
             (0..3)
                 .filter(|id| raftbank_api::consensus::is_unlinked(&status, &format!("n{}", id + 1)))
                 .collect::<Vec<_>>()
@@ -238,11 +241,7 @@ fn catching_up_is_a_note_and_stalling_a_problem() {
     let ahead = (leader + 2) % 3;
     cluster.blocked.insert((ahead, follower));
     let step = |cluster: &mut Cluster, id: &str| {
-        cluster.inject(
-            ahead,
-            follower,
-            Body::Beacon { height: 1_000, software: String::new(), members: 1, is_out_of_space: false },
-        );
+        cluster.inject(ahead, follower, Body::Beacon(Box::new(crate::testing::beacon(1_000))));
         cluster.write(leader, id, credit("alice", 1));
         cluster.run_ms(200);
     };

@@ -1,6 +1,9 @@
 //! Listing and expiring holds.
 
-use raftbank_api::{ApiError, BalanceReply, HeldReply, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_api::{
+    AccountReply, ApiError, BalanceReply, Consistency, HeldReply, NodeReply, NodeRequest, StateQuery, WriteOutcome,
+    Written,
+};
 use raftbank_ledger::{Operation, Pending, RequestId};
 
 use super::cluster::{Cluster, account, balance_of, credit, is_committed, money, open};
@@ -43,10 +46,20 @@ fn balances_and_listings_show_holds() {
     assert_eq!(code(&cluster.execute(follower, "r", hold(31, 60_000))), "insufficient_funds");
     cluster.run_ms(500);
     for at in [leader, follower] {
-        let token = cluster.send(at, NodeRequest::Balance { account: "alice".into(), local: false, timeout_ms: 1_000 });
+        let token = cluster.send(
+            at,
+            NodeRequest::read(
+                StateQuery::Account { account: "alice".into(), with_metadata: false },
+                Consistency::Linearizable,
+            )
+            .within(1_000),
+        );
         cluster.run_ms(500);
         match cluster.replies[at].get(&token) {
-            Some(NodeReply::Balance(BalanceReply { state, held: 70, pending: 0, local: false, .. })) => {
+            Some(NodeReply::Account(AccountReply {
+                balance: BalanceReply { state, held: 70, pending: 0, local: false, .. },
+                ..
+            })) => {
                 assert_eq!(balance_of(state), 100);
             }
             other => panic!("{other:?}"),
@@ -63,19 +76,28 @@ fn balances_and_listings_show_holds() {
         }
     };
     let row = |id: &str, status: &str| (id.to_owned(), status.to_owned());
-    let open: Vec<_> = list(&mut cluster, NodeRequest::Held { account: Some("bob".into()), after: None });
+    let open: Vec<_> = list(
+        &mut cluster,
+        NodeRequest::read(StateQuery::OpenHolds { account: Some("bob".into()), after: None }, Consistency::Local),
+    );
     assert_eq!(open, [row("q", "pending"), row("p", "pending")], "the first to expire comes first");
     assert!(is_committed(&cluster.execute(follower, "s", capture("p"))));
     // A block advances ledger time past the expiry.
     cluster.run_ms(60_000);
     assert_eq!(code(&cluster.execute(follower, "t", capture("q"))), "pending_expired");
     cluster.run_ms(500);
-    let none: Vec<(String, String)> = list(&mut cluster, NodeRequest::Held { account: None, after: None });
+    let none: Vec<(String, String)> =
+        list(&mut cluster, NodeRequest::read(StateQuery::OpenHolds { account: None, after: None }, Consistency::Local));
     assert_eq!(none, []);
     let ids = ["p", "nothing", "q"].map(str::to_owned).to_vec();
-    let ended: Vec<_> = list(&mut cluster, NodeRequest::HeldById { ids });
+    let ended: Vec<_> = list(&mut cluster, NodeRequest::read(StateQuery::Ids(ids), Consistency::Local));
     assert_eq!(ended, [row("p", "posted"), row("q", "expired")]);
-    let expired = |id: &str| NodeRequest::Expired { after: (0, id.to_owned()), until_ms: u64::MAX };
+    let expired = |id: &str| {
+        NodeRequest::read(
+            StateQuery::ExpiredHolds { after: (0, id.to_owned()), until_ms: u64::MAX },
+            Consistency::Local,
+        )
+    };
     assert_eq!(list(&mut cluster, expired("")), [row("q", "expired")]);
     let token = cluster.send(follower, expired("not an id"));
     assert_eq!(code(&cluster.replies[follower][&token]), "bad_id");
@@ -140,14 +162,21 @@ fn hold_listings_are_paginated() {
         cluster.write(leader, &format!("p{number}"), operation);
     }
     cluster.run_ms(2_000);
-    let (sizes, open) = pages(&mut cluster, leader, |after| NodeRequest::Held { account: None, after });
+    let (sizes, open) = pages(&mut cluster, leader, |after| {
+        NodeRequest::read(StateQuery::OpenHolds { account: None, after }, Consistency::Local)
+    });
     assert_eq!((sizes, open.len() as u64), (vec![1_000, 1], count));
     // After the expiry, every node lists the same holds.
     cluster.run_ms(60_000);
     assert!(is_committed(&cluster.execute(leader, "d", credit("alice", 1))));
     cluster.run_ms(500);
     for at in 0..3 {
-        let expired = |after: Option<_>| NodeRequest::Expired { after: after.unwrap_or_default(), until_ms: u64::MAX };
+        let expired = |after: Option<_>| {
+            NodeRequest::read(
+                StateQuery::ExpiredHolds { after: after.unwrap_or_default(), until_ms: u64::MAX },
+                Consistency::Local,
+            )
+        };
         assert_eq!(pages(&mut cluster, at, expired), (vec![1_000, 1], open.clone()));
     }
 }

@@ -1,5 +1,6 @@
 //! Leadership transfers that clients request.
 
+use raftbank_api::LeaderRequest;
 use raftbank_ledger::MemberChange;
 
 use super::*;
@@ -13,7 +14,7 @@ fn three_nodes() -> (Cluster, [usize; 3]) {
 }
 
 fn request_transfer(cluster: &mut Cluster, at: usize, target: usize) -> u64 {
-    cluster.send(at, NodeRequest::Lead { node: name(target as u8).to_string(), timeout_ms: 3_000 })
+    cluster.send(at, NodeRequest::from(LeaderRequest::Lead(name(target as u8).to_string())).within(3_000))
 }
 
 /// Waits for the response: the new leader's term, or an error code.
@@ -79,9 +80,9 @@ fn payments_survive_a_transfer() {
 #[test]
 fn impossible_transfer_is_refused_without_being_attempted() {
     let (mut cluster, [leader, silent, via]) = three_nodes();
-    let token = cluster.send(via, NodeRequest::Lead { node: "nobody".into(), timeout_ms: 3_000 });
+    let token = cluster.send(via, NodeRequest::from(LeaderRequest::Lead("nobody".into())).within(3_000));
     assert_eq!(response(&mut cluster, via, token), Err("unknown_member".into()));
-    let token = cluster.send(via, NodeRequest::Lead { node: "no body".into(), timeout_ms: 3_000 });
+    let token = cluster.send(via, NodeRequest::from(LeaderRequest::Lead("no body".into())).within(3_000));
     assert_eq!(response(&mut cluster, via, token), Err("bad_name".into()));
 
     cluster.isolate(silent);

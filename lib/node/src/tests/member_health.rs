@@ -1,5 +1,6 @@
 //! The leader's decision on which members work, and the commands that depend on it.
 
+use raftbank_api::LeaderRequest;
 use raftbank_api::member_health::{Condition, LeaderReport};
 use raftbank_api::relay_list::{RelayReport, RelayRoute};
 use raftbank_ledger::MemberChange;
@@ -127,9 +128,11 @@ fn check_finds_a_hung_disk_on_a_quiet_ledger_without_a_block() {
         let asked = (leader + 2) % 3;
         let height = cluster.status(leader).height;
         let check = |cluster: &mut Cluster, wait_ms| {
-            let token = cluster.send(asked, NodeRequest::CheckMembers { timeout_ms: 6_000 });
+            let token =
+                cluster.send(asked, NodeRequest::from(LeaderRequest::Status { probes_disks: true }).within(6_000));
             cluster.run_ms(wait_ms);
-            let NodeReply::LeaderReport(Some(report)) = &cluster.replies[asked][&token] else { panic!("no report") };
+            let NodeReply::Status(status) = &cluster.replies[asked][&token] else { panic!("no status") };
+            let report = status.consensus.report.as_ref().unwrap();
             (0..3).filter(|member| !report.members[*member].is_working()).collect::<Vec<_>>()
         };
         assert_eq!(check(&mut cluster, 0), [0_usize; 0]);
@@ -191,7 +194,8 @@ fn leadership_is_not_offered_to_a_voter_that_has_missed_one_record() {
     cluster.stall_syncs([hung]);
     cluster.write(leader, "one", credit("alice", 1));
     cluster.run_ms(3_500);
-    let token = cluster.send(leader, NodeRequest::Lead { node: name(hung as u8).to_string(), timeout_ms: 1_000 });
+    let token =
+        cluster.send(leader, NodeRequest::from(LeaderRequest::Lead(name(hung as u8).to_string())).within(1_000));
     assert_eq!(refusal_code(&cluster.replies[leader][&token]), "member_behind");
 }
 
@@ -234,7 +238,7 @@ fn frequent_checks_do_not_stop_the_reports() {
     let gone = (leader + 2) % 3;
     cluster.isolate(gone);
     for _ in 0..200 {
-        cluster.send(leader, NodeRequest::CheckMembers { timeout_ms: 6_000 });
+        cluster.send(leader, NodeRequest::from(LeaderRequest::Status { probes_disks: true }).within(6_000));
         cluster.run_ms(20);
     }
     assert_eq!(condition(&cluster, follower, gone), Condition::Unreachable);

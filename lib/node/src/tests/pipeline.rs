@@ -1,5 +1,6 @@
 //! Several blocks in flight under one leader: their bounds, their sizes, and what drains them.
 
+use raftbank_api::{AccountReply, Consistency, LeaderRequest, StateQuery, Write};
 use raftbank_ledger::{MemberChange, NodeName, Original};
 
 use super::batches::pack;
@@ -14,7 +15,8 @@ pub(super) fn credits(cluster: &mut Cluster, at: usize, numbers: std::ops::Range
 
 pub(super) fn written(cluster: &Cluster, at: usize, token: u64) -> &Written {
     match cluster.replies[at].get(&token) {
-        Some(NodeReply::Written(written) | NodeReply::WrittenWithBalances { written, .. }) => written,
+        Some(NodeReply::Written(written)) => written,
+        Some(NodeReply::Executed(reply)) => &reply.written,
         other => panic!("{other:?}"),
     }
 }
@@ -66,7 +68,7 @@ fn one_block_is_in_flight_until_level_3_is_applied() {
         cluster.stall_followers(leader);
         let id = format!("to-{level}");
         let timeout_ms = 3_000;
-        cluster.send(leader, NodeRequest::Finalize { id, level: level as u32, force: false, timeout_ms });
+        cluster.send(leader, NodeRequest::from(LeaderRequest::Finalize { id, level: level as u32 }).within(timeout_ms));
         credits(&mut cluster, leader, 100 * level..100 * level + 3);
         assert_eq!(cluster.node(leader).blocks_in_flight(), 1, "nothing follows the level record");
         cluster.resume_all();
@@ -147,7 +149,7 @@ fn full_blocks_wait_for_no_sync_but_leave_one_at_a_time() {
     cluster.deliver();
     cluster.resume_all();
     let shared = tokens.map(|token| match &cluster.replies[leader][&token] {
-        NodeReply::WrittenMany { results } => results[100].clone().unwrap(),
+        NodeReply::WrittenMany { results, .. } => results[100].clone().unwrap(),
         other => panic!("{other:?}"),
     });
     assert_eq!(shared.each_ref().map(|written| written.duplicate), [false, true, true]);
@@ -187,7 +189,7 @@ fn membership_change_is_alone_in_flight() {
     let mut tokens = credits(&mut cluster, leader, 0..2);
     let name = NodeName::parse(&format!("n{}", (leader + 1) % 3 + 1)).unwrap();
     let request = request("remove", Operation::Member(MemberChange::Remove { name })).encode();
-    let change = NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: 3_000 };
+    let change = NodeRequest::from(Write::one(request)).within(3_000);
     tokens.push(cluster.send(leader, change));
     assert_eq!(cluster.node(leader).blocks_in_flight(), 2, "the change waits for the blocks before it");
     cluster.sync();
@@ -213,7 +215,10 @@ fn remainder_counts_the_refunds_in_every_block_in_flight() {
     cluster.write(leader, "second", refund(20));
     credits(&mut cluster, leader, 0..1);
     let request = request("rest", refund(100)).encode();
-    let rest = cluster.send(leader, NodeRequest::WriteRemainder { request, by: String::new(), timeout_ms: 3_000 });
+    let rest = cluster.send(
+        leader,
+        NodeRequest::from(Write { with_details: true, is_remainder: true, ..Write::one(request) }).within(3_000),
+    );
     assert_eq!(cluster.node(leader).blocks_in_flight(), 4);
     cluster.resume_all();
     assert_eq!(written(&cluster, leader, rest).outcome, WriteOutcome::Committed);
@@ -262,8 +267,17 @@ fn block_is_mined_while_its_parents_commit() {
 fn pending_amount_covers_the_writes_that_are_in_flight_at_each_read() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     let pending = |cluster: &mut Cluster| {
-        let token = cluster.send(leader, NodeRequest::Balance { account: "alice".into(), local: true, timeout_ms: 10 });
-        let NodeReply::Balance(balance) = &cluster.replies[leader][&token] else { panic!("a balance") };
+        let token = cluster.send(
+            leader,
+            NodeRequest::read(
+                StateQuery::Account { account: "alice".into(), with_metadata: false },
+                Consistency::Local,
+            )
+            .within(10),
+        );
+        let NodeReply::Account(AccountReply { balance, .. }) = &cluster.replies[leader][&token] else {
+            panic!("a balance")
+        };
         balance.pending
     };
     cluster.stall_followers(leader);

@@ -1,5 +1,6 @@
 //! Leaders that are deposed, leave or go wrong with several blocks in flight.
 
+use raftbank_api::{LeaderRequest, Write};
 use raftbank_consensus::{Entry, Record};
 use raftbank_ledger::{Header, MemberChange, pow};
 
@@ -101,7 +102,7 @@ fn transfer_and_shutdown_wait_for_all_blocks_in_flight() {
             cluster.event(old, Event::Shutdown);
         } else {
             let node = format!("n{}", (old + 1) % 3 + 1);
-            cluster.send(old, NodeRequest::Lead { node, timeout_ms: 3_000 });
+            cluster.send(old, NodeRequest::from(LeaderRequest::Lead(node)).within(3_000));
         }
         cluster.run_ms(20);
         assert_eq!((cluster.node(old).blocks_in_flight(), cluster.successors[old].len()), (20, 0));
@@ -119,7 +120,7 @@ fn block_that_consensus_refuses_goes_to_the_next_leader_with_those_queued_behind
     cluster.stall_followers(old);
     let name = cluster.node(old).cx.config().name.clone();
     let request = request("leave", Operation::Member(MemberChange::Remove { name })).encode();
-    cluster.send(old, NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: 3_000 });
+    cluster.send(old, NodeRequest::from(Write::one(request)).within(3_000));
     let tokens = credits(&mut cluster, at, 0..150);
     cluster.resume_all();
     cluster.run_ms(1_000);
@@ -178,7 +179,11 @@ fn time_of_every_uncommitted_block_is_checked() {
         let round = 1_u64;
         let round_trip_ticks = 0_u32;
         let append = raftbank_codec::encode(&(term, kind, applied, term, applied, round, round_trip_ticks, records));
-        cluster.inject(leader, follower, Body::Consensus(raftbank_codec::decode(&append, FRAME_BYTES_MAX).unwrap()));
+        cluster.inject(
+            leader,
+            follower,
+            Body::Consensus { level: 1, message: raftbank_codec::decode(&append, FRAME_BYTES_MAX).unwrap() },
+        );
         let stored = cluster.node(follower).engine_status().last_index - applied;
         let is_warned = cluster.warnings[follower].iter().any(|text| text.contains("ahead of every other clock"));
         assert_eq!((stored, is_warned), if is_accepted { (3, false) } else { (0, true) }, "{ahead_ms:?}");

@@ -2,7 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use raftbank_api::NodeRequest;
+use raftbank_api::{Consistency, NodeRequest, StateQuery, Write};
 use raftbank_codec::hostile::{assert_one_spelling, assert_survives_damage};
 
 use crate::fuzzing;
@@ -14,27 +14,27 @@ fn reencode(bytes: &[u8]) -> Option<Vec<u8>> {
 
 fn any_body() -> impl Strategy<Value = Body> {
     let call = || (any::<u64>(), any::<u64>()).prop_map(|(process, ticket)| CallId { process, ticket });
-    let request =
-        prop_oneof![
-            (vec(any::<u8>(), 0..30), "\\PC{0,9}", any::<u32>())
-                .prop_map(|(request, by, timeout_ms)| NodeRequest::Write { request, by, timeout_ms }),
-            ("\\PC{0,9}", any::<bool>(), any::<u32>()).prop_map(|(account, local, timeout_ms)| NodeRequest::Balance {
-                account,
-                local,
-                timeout_ms
-            }),
-            Just(NodeRequest::Status),
-        ];
+    let request = prop_oneof![
+        (vec(any::<u8>(), 0..30), "\\PC{0,9}", any::<u32>())
+            .prop_map(
+                |(request, by, timeout_ms)| NodeRequest::from(Write { by, ..Write::one(request) }).within(timeout_ms)
+            ),
+        ("\\PC{0,9}", any::<bool>(), any::<u32>()).prop_map(|(account, local, timeout_ms)| NodeRequest::read(
+            StateQuery::Account { account, with_metadata: false },
+            if local { Consistency::Local } else { Consistency::Linearizable }
+        )
+        .within(timeout_ms)),
+        Just(NodeRequest::STATUS),
+    ];
     let reply = raftbank_api::NodeReply::End { count: 7 };
     prop_oneof![
         (call(), request).prop_map(|(call, request)| Body::Forward { call, request }),
         (call(), any::<bool>()).prop_map(move |(call, some)| Body::Answer { call, reply: some.then(|| reply.clone()) }),
-        (any::<u64>(), "\\PC{0,99}").prop_map(|(height, software)| Body::Beacon {
-            height,
+        (any::<u64>(), "\\PC{0,99}").prop_map(|(height, software)| Body::Beacon(Box::new(crate::message::Beacon {
             software,
             members: height,
-            is_out_of_space: false
-        }),
+            ..crate::testing::beacon(height)
+        }))),
         any::<(u64, [u8; 32], [u8; 32])>().prop_map(|(size, root, key)| Body::SignHead { size, root, key }),
         any::<(u64, [u8; 32], [u8; 32])>().prop_map(|(size, root, key)| Body::HaveHead { size, root, key }),
         (any::<(u64, [u8; 32])>(), vec(any::<u8>(), 0..80)).prop_map(|((size, key), signature)| Body::HeadSigned {

@@ -1,12 +1,15 @@
 //! Listings of the queue and of keys.
 
-use raftbank_api::{KEYS_ROWS_MAX, KeysReply, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
+use raftbank_api::{
+    Consistency, KEYS_ROWS_MAX, KeysReply, NodeQuery, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow, QueuedRequest,
+    StateQuery,
+};
 
 use super::batches::pack;
 use super::*;
 
 fn queue(cluster: &mut Cluster, at: usize) -> QueueReply {
-    let token = cluster.send(at, NodeRequest::Queue);
+    let token = cluster.send(at, NodeRequest::from(NodeQuery::Queue));
     match cluster.replies[at].remove(&token) {
         Some(NodeReply::Queue(queue)) => queue,
         other => panic!("{other:?}"),
@@ -14,7 +17,7 @@ fn queue(cluster: &mut Cluster, at: usize) -> QueueReply {
 }
 
 fn id(row: &QueueRow) -> String {
-    let NodeRequest::Write { request, .. } = &row.request else { panic!("{row:?}") };
+    let QueuedRequest::Write(request) = &row.request else { panic!("{row:?}") };
     Request::decode(request).unwrap().id.to_string()
 }
 
@@ -49,7 +52,7 @@ fn queue_shows_the_age_and_stage_of_each_request() {
     cluster.send(alone, balance("alice"));
     let reported = queue(&mut cluster, alone);
     assert_eq!((&reported.leader, reported.total, &reported.rows[0].place), (&None, 1, &QueuePlace::Waiting));
-    assert!(matches!(reported.rows[0].request, NodeRequest::Balance { timeout_ms: 2_000, .. }), "{reported:?}");
+    assert!(matches!(reported.rows[0].request, QueuedRequest::Read(StateQuery::Account { .. })), "{reported:?}");
 }
 
 #[test]
@@ -92,7 +95,11 @@ fn keys_are_paginated() {
         let mut pages = 0;
         let mut after = None;
         loop {
-            let request = NodeRequest::Keys { prefix: b"k".to_vec(), after, local, timeout_ms: 1_000 };
+            let request = NodeRequest::read(
+                StateQuery::Keys { prefix: b"k".to_vec(), after },
+                if local { Consistency::Local } else { Consistency::Linearizable },
+            )
+            .within(1_000);
             let token = cluster.send(at, request);
             cluster.run_ms(100);
             let Some(NodeReply::Keys(KeysReply { keys, next, .. })) = cluster.replies[at].remove(&token) else {

@@ -1,6 +1,6 @@
 //! The cost of linearizable reads, in barriers and messages.
 
-use raftbank_api::{BalanceReply, NodeReply};
+use raftbank_api::{AccountReply, BalanceReply, NodeReply};
 use raftbank_consensus::NodeId;
 
 use super::cluster::{Cluster, account, balance, balance_of, credit, is_committed};
@@ -64,7 +64,9 @@ fn reads_of_one_turn_share_one_barrier() {
     assert_eq!(tokens, (100..164).collect::<Vec<_>>());
     let name = account("alice");
     for (_, reply) in &answered.replies {
-        let NodeReply::Balance(BalanceReply { account, state, .. }) = reply else { panic!("{reply:?}") };
+        let NodeReply::Account(AccountReply { balance: BalanceReply { account, state, .. }, .. }) = reply else {
+            panic!("{reply:?}")
+        };
         assert_eq!((account.as_str(), balance_of(state)), (name.as_str(), 5));
     }
 }

@@ -1,6 +1,9 @@
 //! Refunds of the remainder, which the leader reduces to what is left when it executes them.
 
-use raftbank_api::{NodeReply, NodeRequest, WriteOutcome, Written};
+use super::cluster;
+use raftbank_api::{
+    AccountReply, Consistency, LeaderRequest, NodeReply, NodeRequest, StateQuery, Write, WriteOutcome, Written,
+};
 use raftbank_ledger::{Leg, Operation, Original, Step, Transaction};
 
 use super::cluster::{Cluster, account, balance_of, credit, is_committed, money, open, request, transfer};
@@ -10,7 +13,7 @@ fn paid(payment: &Operation, level: u32) -> (Cluster, usize) {
     let (mut cluster, leader) = Cluster::with_leader(3);
     if level > 1 {
         let token =
-            cluster.send(leader, NodeRequest::Finalize { id: "up".into(), level, force: false, timeout_ms: 3_000 });
+            cluster.send(leader, NodeRequest::from(LeaderRequest::Finalize { id: "up".into(), level }).within(3_000));
         cluster.run_ms(1_000);
         assert!(is_committed(&cluster.replies[leader][&token]));
     }
@@ -28,13 +31,14 @@ fn refund(payment: &Operation, units: Option<u64>) -> Operation {
 }
 
 fn remainder(id: &str, operation: Operation) -> NodeRequest {
-    NodeRequest::WriteRemainder { request: request(id, operation).encode(), by: String::new(), timeout_ms: 3_000 }
+    NodeRequest::from(Write { with_details: true, is_remainder: true, ..Write::one(request(id, operation).encode()) })
+        .within(3_000)
 }
 
 /// The outcome's code and the reported balances.
 fn outcome(cluster: &Cluster, at: usize, token: u64) -> (&str, Vec<i128>) {
-    match &cluster.replies[at][&token] {
-        NodeReply::WrittenWithBalances { written: Written { outcome, duplicate: false, .. }, balances } => {
+    match cluster::executed(&cluster.replies[at][&token]) {
+        raftbank_api::ExecutedReply { written: Written { outcome, duplicate: false, .. }, balances, .. } => {
             let code = if let WriteOutcome::Refused { code, .. } = outcome { code } else { "committed" };
             (code, balances.iter().map(|after| balance_of(&after.state)).collect())
         }
@@ -62,8 +66,14 @@ fn remainder_is_reduced_by_refunds_in_flight_and_in_the_same_queue() {
         cluster.run_ms(100);
         assert_eq!(outcome(&cluster, at, rest), ("committed", vec![100, 0]));
         assert_eq!(outcome(&cluster, at, nothing), ("exceeds_original", Vec::new()));
-        let token = cluster.send(at, NodeRequest::Balance { account: "bob".into(), local: true, timeout_ms: 100 });
-        assert!(matches!(&cluster.replies[at][&token], NodeReply::Balance(balance) if balance.pending == 0));
+        let token = cluster.send(
+            at,
+            NodeRequest::read(StateQuery::Account { account: "bob".into(), with_metadata: false }, Consistency::Local)
+                .within(100),
+        );
+        assert!(
+            matches!(&cluster.replies[at][&token], NodeReply::Account(AccountReply { balance, .. }) if balance.pending == 0)
+        );
         cluster.assert_same_tips();
     }
 }
@@ -104,7 +114,7 @@ fn older_leader_executes_the_remainder_as_it_was_resolved() {
     cluster.restart(old, |config| config.level_max = 2);
     cluster.run_ms(1_000);
     let node = cluster.node(old).name(raftbank_consensus::NodeId::at(old)).to_owned();
-    cluster.send(follower, NodeRequest::Lead { node, timeout_ms: 3_000 });
+    cluster.send(follower, NodeRequest::from(LeaderRequest::Lead(node)).within(3_000));
     assert_eq!(cluster.leader(), old);
     let rest = cluster.send(follower, remainder("rest", refund(&payment, Some(100))));
     assert_eq!(outcome(&cluster, follower, rest), ("committed", vec![100, 0]));

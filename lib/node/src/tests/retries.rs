@@ -129,7 +129,7 @@ fn lost_response_does_not_make_a_request_a_duplicate() {
     cluster.run_ms(3_000);
     let reply = &cluster.replies[follower][&single];
     assert!(matches!(reply, NodeReply::Written(Written { duplicate: false, .. })), "{reply:?}");
-    let NodeReply::WrittenMany { results } = &cluster.replies[follower][&batch] else {
+    let NodeReply::WrittenMany { results, .. } = &cluster.replies[follower][&batch] else {
         panic!("{:?}", cluster.replies[follower][&batch]);
     };
     let duplicates: Vec<bool> =

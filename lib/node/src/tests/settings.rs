@@ -1,8 +1,7 @@
 //! Settings, and writes that are conditional on the absence of one.
 
-use raftbank_api::Question;
 use raftbank_api::settings::{SETTING_EXISTS, SettingsReply};
-use raftbank_api::software::Software;
+use raftbank_api::{Command, Consistency, LeaderRequest, StateQuery, Write};
 use raftbank_ledger::{LEVEL_SETTINGS, VALUE_BYTES_MAX};
 
 use super::batches::pack;
@@ -24,7 +23,7 @@ fn finalized() -> (Cluster, usize) {
 
 fn conditional(id: &str) -> NodeRequest {
     let request = request(id, credit("alice", 1)).encode();
-    NodeRequest::Execute { request, by: String::new(), timeout_ms: 60_000, is_remainder: false }.unless(KEY, 5)
+    NodeRequest::from(Write { unless: Some(KEY.to_vec()), ..Write::one(request) }).within(60_000)
 }
 
 fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply {
@@ -34,7 +33,11 @@ fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply
 }
 
 fn settings(cluster: &mut Cluster, at: usize, after: Option<Vec<u8>>) -> SettingsReply {
-    let NodeReply::Settings(reply) = response(cluster, at, NodeRequest::Settings { after }) else { panic!() };
+    let NodeReply::Settings(reply) =
+        response(cluster, at, NodeRequest::read(StateQuery::Settings { after }, Consistency::Local))
+    else {
+        panic!()
+    };
     reply
 }
 
@@ -49,10 +52,10 @@ fn setting_stops_new_writes_at_every_node_and_a_retry_keeps_its_outcome() {
     assert!(matches!(response(&mut cluster, follower, conditional("before")), NodeReply::Executed(_)));
     assert!(is_committed(&cluster.execute(leader, "revoke", put(KEY, 0))));
     for at in [leader, follower] {
-        let NodeRequest::WriteMany { requests, by, timeout_ms } = pack(&[("row", credit("alice", 1))]) else {
-            panic!()
-        };
-        for write in [conditional("after"), NodeRequest::ExecuteMany { requests, by, timeout_ms }.unless(KEY, 5)] {
+        let Command::Write(batch) = pack(&[("row", credit("alice", 1))]).command else { panic!() };
+        for write in
+            [conditional("after"), NodeRequest::from(Write { unless: Some(KEY.to_vec()), ..batch }).within(3_000)]
+        {
             let NodeReply::Failed(error) = response(&mut cluster, at, write) else { panic!() };
             assert_eq!((error.kind, error.code.as_str()), (FailKind::Refused, SETTING_EXISTS));
         }
@@ -116,26 +119,20 @@ fn run_losing(cluster: &mut Cluster, leader: usize, follower: usize, is_lost: fn
 
 #[test]
 fn follower_that_missed_the_upgrade_keeps_the_condition() {
-    for has_old_beacon in [false, true] {
-        let (mut cluster, leader) = Cluster::with_leader(3);
-        let follower = (leader + 1) % 3;
-        let finalize = NodeRequest::Finalize { id: "up".into(), level: LEVEL_SETTINGS, force: false, timeout_ms: 900 };
-        cluster.send(leader, finalize);
-        run_losing(&mut cluster, leader, follower, |body| matches!(body, Body::ConsensusAt { .. }));
-        cluster.isolate(follower);
-        assert!(is_committed(&cluster.execute(leader, "revoke", put(KEY, 0))));
-        cluster.restart(follower, |_| ());
-        if has_old_beacon {
-            let software = Software::announce("0.5.0", LEVEL_SETTINGS - 1);
-            cluster.inject(leader, follower, Body::Beacon { height: 1, software, members: 1, is_out_of_space: false });
-        }
-        let write = cluster.send(follower, conditional("late"));
-        // It learns who leads before any beacon arrives.
-        run_losing(&mut cluster, leader, follower, |body| matches!(body, Body::Beacon { .. }));
-        cluster.blocked.clear();
-        cluster.run_ms(3_000);
-        assert!(is_refused(&cluster.replies[follower][&write]), "{has_old_beacon}");
-    }
+    let (mut cluster, leader) = Cluster::with_leader(3);
+    let follower = (leader + 1) % 3;
+    let finalize = NodeRequest::from(LeaderRequest::Finalize { id: "up".into(), level: LEVEL_SETTINGS }).within(900);
+    cluster.send(leader, finalize);
+    run_losing(&mut cluster, leader, follower, |body| matches!(body, Body::Consensus { .. }));
+    cluster.isolate(follower);
+    assert!(is_committed(&cluster.execute(leader, "revoke", put(KEY, 0))));
+    cluster.restart(follower, |_| ());
+    let write = cluster.send(follower, conditional("late"));
+    // It learns who leads before any beacon arrives.
+    run_losing(&mut cluster, leader, follower, |body| matches!(body, Body::Beacon { .. }));
+    cluster.blocked.clear();
+    cluster.run_ms(3_000);
+    assert!(is_refused(&cluster.replies[follower][&write]));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Graceful shutdown, and the leadership transfer before it.
 
+use raftbank_api::AccountReply;
 use raftbank_consensus::Input;
 
 use super::*;
@@ -99,7 +100,9 @@ fn reads_waiting_at_a_stopping_leader_are_served() {
     cluster.run_ms(500);
     for (at, token) in [(leader, own), (followers[0], others)] {
         let reply = cluster.replies[at].get(&token);
-        let Some(NodeReply::Balance(BalanceReply { state, .. })) = reply else { panic!("{reply:?}") };
+        let Some(NodeReply::Account(AccountReply { balance: BalanceReply { state, .. }, .. })) = reply else {
+            panic!("{reply:?}")
+        };
         assert_eq!(balance_of(state), 0);
     }
 }

@@ -1,7 +1,6 @@
 //! A response to an earlier process, or to a different request, never reaches a client.
 
-use raftbank_api::{AccountsReply, ValueReply};
-use raftbank_ledger::{AccountState, Asset};
+use raftbank_api::{LeaderRequest, ReadIndexReply};
 
 use super::*;
 use crate::message::CallId;
@@ -51,7 +50,7 @@ fn late_response(old: NodeRequest, new: NodeRequest) {
     let reply = &cluster.replies[follower][&token];
     match reply {
         NodeReply::Written(Written { height, index, .. }) => assert_eq!(position, Some((*height, *index))),
-        reply => assert!(matches!(reply, NodeReply::Balance(_)), "{reply:?}"),
+        reply => assert!(matches!(reply, NodeReply::Account(_)), "{reply:?}"),
     }
 }
 
@@ -64,7 +63,7 @@ fn write(id: &str) -> NodeRequest {
 fn send_undelivered(cluster: &mut Cluster, at: usize, request: NodeRequest) -> u64 {
     cluster.next_token += 1;
     let token = cluster.next_token;
-    cluster.event(at, Event::Request { token, request: request.into() });
+    cluster.event(at, Event::Request { token, request });
     token
 }
 
@@ -104,31 +103,18 @@ fn response_of_the_wrong_shape_is_ignored() {
     cluster.isolate(follower);
     let requests = [
         cluster::write("x", open("alice"), 60_000),
-        NodeRequest::Balance { account: "alice".into(), local: false, timeout_ms: 60_000 },
-        NodeRequest::Accounts { local: false, timeout_ms: 60_000 },
-        NodeRequest::Get { key: b"k".to_vec(), local: false, timeout_ms: 60_000 },
+        NodeRequest::from(LeaderRequest::ReadIndex { account: None }).within(60_000),
+        NodeRequest::from(LeaderRequest::Lead("n1".into())).within(60_000),
     ];
     let outcome = WriteOutcome::Committed;
-    let state = AccountState::new(Asset::NONE, 0).with_balance(7);
-    let balance = |account: &str| {
-        NodeReply::Balance(BalanceReply {
-            account: account.into(),
-            state: state.encode(),
-            held: 0,
-            pending: 0,
-            height: 1,
-            local: false,
-        })
-    };
-    let value = |key: &[u8]| NodeReply::Value(ValueReply { key: key.to_vec(), value: Vec::new(), height: 1 });
+    let leads = |node: &str| NodeReply::Leads { node: node.into(), term: 1 };
     // The matching response for each request, followed by some that match none.
     let responses = [
         NodeReply::Written(Written { outcome, height: 1, index: 0, duplicate: false }),
-        balance("alice"),
-        NodeReply::Accounts(AccountsReply { height: 1, accounts: Vec::new() }),
-        value(b"k"),
-        balance("bob"),
-        value(b"l"),
+        NodeReply::ReadIndex(ReadIndexReply { height: 1, pending: 0 }),
+        leads("n1"),
+        leads("n2"),
+        NodeReply::Height(1),
         NodeReply::End { count: 1 },
     ];
     for (matching, request) in requests.into_iter().enumerate() {

@@ -1,11 +1,12 @@
 //! What the survivors of a lost quorum know about each other.
 
+use raftbank_api::NodeQuery;
 use raftbank_api::survivor::SurvivorReport;
 
 use super::*;
 
 pub fn report(cluster: &mut Cluster, at: usize) -> SurvivorReport {
-    let token = cluster.send(at, NodeRequest::Survivor);
+    let token = cluster.send(at, NodeRequest::from(NodeQuery::Survivor));
     let NodeReply::Survivor(report) = &cluster.replies[at][&token] else { panic!("no report") };
     *report.clone()
 }

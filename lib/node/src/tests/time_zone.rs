@@ -1,6 +1,7 @@
 //! The leader dates payments by the ledger's time zone. The cluster's clocks start at 22:13 UTC on 14 November 2023.
 
 use raftbank_api::settings::{PERIOD_NOT_PAST, UNKNOWN_TIME_ZONE};
+use raftbank_api::{Consistency, StateQuery, Write};
 use raftbank_ledger::{Day, Entry, LEVEL_SETTINGS, TIME_ZONE_KEY};
 
 use super::batches::pack;
@@ -47,7 +48,7 @@ fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply
 /// `new`, `duplicate` or the code of the error.
 fn pay(cluster: &mut Cluster, at: usize, id: &str, date: Option<Day>) -> String {
     let request = request(id, credit("alice", 1)).dated(date).unwrap().encode();
-    match response(cluster, at, NodeRequest::Write { request, by: String::new(), timeout_ms: 3_000 }) {
+    match response(cluster, at, NodeRequest::from(Write::one(request)).within(3_000)) {
         NodeReply::Written(Written { outcome: WriteOutcome::Committed, duplicate, .. }) => {
             if duplicate { "duplicate" } else { "new" }.to_owned()
         }
@@ -62,8 +63,12 @@ fn recorded_date(cluster: &Cluster, at: usize, id: &str) -> Option<Day> {
 }
 
 fn today(cluster: &mut Cluster, at: usize) -> Option<Day> {
-    let NodeReply::Calendar(reply) = response(cluster, at, NodeRequest::Calendar) else { panic!() };
-    Day::of_number(reply.today)
+    let NodeReply::Settings(reply) =
+        response(cluster, at, NodeRequest::read(StateQuery::Settings { after: None }, Consistency::Local))
+    else {
+        panic!()
+    };
+    Day::of_number(reply.calendar.unwrap().today)
 }
 
 #[test]
@@ -79,8 +84,8 @@ fn payment_without_a_date_gets_the_local_day() {
     assert_eq!(today(&mut cluster, at), Some(day(15)));
 
     let request = request("try", credit("alice", 1)).encode();
-    let dry_run = NodeRequest::DryRun { request, by: String::new(), height_min: 0 };
-    let NodeReply::DryRun { entry, .. } = response(&mut cluster, at, dry_run) else { panic!() };
+    let dry_run = NodeRequest::from(Write { dry_run: Some(Consistency::Local), ..Write::one(request) });
+    let entry = cluster::executed(&response(&mut cluster, at, dry_run)).entry.clone();
     assert_eq!(Entry::decode(&entry).unwrap().request.date, Some(day(15)));
 }
 
@@ -176,7 +181,7 @@ fn backdated_payment_in_the_same_millisecond_is_not_taken_for_one_that_the_leade
     let leader = cluster.leader();
     for (id, date) in [("first", None), ("backdated", Some(day(3)))] {
         let request = request(id, credit("alice", 1)).dated(date).unwrap().encode();
-        cluster.send(leader, NodeRequest::Write { request, by: String::new(), timeout_ms: 3_000 });
+        cluster.send(leader, NodeRequest::from(Write::one(request)).within(3_000));
     }
     assert_eq!(pay(&mut cluster, leader, "backdated", None), "id_reused");
 }
@@ -187,7 +192,11 @@ fn day_is_closed_only_once_it_has_ended_locally() {
     set_zone(&mut cluster, -8);
     let close = Operation::ClosePeriod { through: day(14) };
     let request = request("close", close.clone()).encode();
-    let dry_run = response(&mut cluster, at, NodeRequest::DryRun { request, by: String::new(), height_min: 0 });
+    let dry_run = response(
+        &mut cluster,
+        at,
+        NodeRequest::from(Write { dry_run: Some(Consistency::Local), ..Write::one(request) }),
+    );
     for reply in [dry_run, cluster.execute(at, "close", close.clone())] {
         let NodeReply::Failed(error) = reply else { panic!("{reply:?}") };
         assert_eq!((error.kind, error.code.as_str()), (FailKind::Refused, PERIOD_NOT_PAST));

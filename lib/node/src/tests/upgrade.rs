@@ -1,11 +1,10 @@
 //! Clusters of mixed levels, and finalizing.
 
-use raftbank_api::{Many, OldClient, UpgradeReply};
+use raftbank_api::{LeaderRequest, Many, NodeQuery, UpgradeReply, Write};
 use raftbank_ledger::{LEVEL_MAX, MemberChange, MemberKey, Request, RequestId};
 
 use super::cluster::{request, signer};
 use super::*;
-use crate::message::{CallId, Envelope};
 use crate::testing::name;
 
 fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply {
@@ -14,9 +13,9 @@ fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply
     cluster.replies[at].remove(&token).expect("every request gets a response by its deadline")
 }
 
-fn finalize(cluster: &mut Cluster, at: usize, force: bool) -> Result<(), ApiError> {
+fn finalize(cluster: &mut Cluster, at: usize) -> Result<(), ApiError> {
     let id = format!("finalize-{}", cluster.next_token);
-    match response(cluster, at, NodeRequest::Finalize { id, level: 2, force, timeout_ms: 3_000 }) {
+    match response(cluster, at, NodeRequest::from(LeaderRequest::Finalize { id, level: 2 }).within(3_000)) {
         NodeReply::Failed(error) => Err(error),
         reply => {
             assert!(is_committed(&reply), "{reply:?}");
@@ -26,7 +25,7 @@ fn finalize(cluster: &mut Cluster, at: usize, force: bool) -> Result<(), ApiErro
 }
 
 fn upgrade(cluster: &mut Cluster, at: usize) -> UpgradeReply {
-    match response(cluster, at, NodeRequest::Upgrade) {
+    match response(cluster, at, NodeRequest::from(NodeQuery::Upgrade)) {
         NodeReply::Upgrade(status) => status,
         other => panic!("{other:?}"),
     }
@@ -54,16 +53,16 @@ fn finalize_waits_for_the_last_member_and_happens_once() {
     let status = upgrade(&mut cluster, follower);
     assert_eq!((status.level, status.supported, status.members[old].supported), (1, 1, Some(1)));
     assert_eq!(status.members[leader].supported, Some(LEVEL_MAX));
-    assert_refused(finalize(&mut cluster, follower, true), "upgrade_required", &format!("{} runs", name(old as u8)));
-    assert_eq!(finalize(&mut cluster, old, true).unwrap_err().code, "unsupported");
+    assert_refused(finalize(&mut cluster, follower), "upgrade_required", &format!("{} runs", name(old as u8)));
+    assert_eq!(finalize(&mut cluster, old).unwrap_err().code, "unsupported");
 
     cluster.restart(old, |_| ());
     cluster.run_ms(600);
     assert_eq!((upgrade(&mut cluster, follower).supported, levels(&cluster)), (LEVEL_MAX, vec![1; 3]));
-    finalize(&mut cluster, follower, false).unwrap();
+    finalize(&mut cluster, follower).unwrap();
     assert_eq!(levels(&cluster), [2; 3]);
     let height = cluster.node(leader).state().tip().height;
-    assert_refused(finalize(&mut cluster, follower, false), "already_finalized", "level 2");
+    assert_refused(finalize(&mut cluster, follower), "already_finalized", "level 2");
     assert_eq!(cluster.node(leader).state().tip().height, height);
     assert!(is_committed(&cluster.execute(follower, "after", credit("alice", 1))));
 }
@@ -78,33 +77,16 @@ fn silent_learner_blocks_finalize() {
         MemberChange::Add { name: name(3), key, votes: false },
         false
     )));
-    assert_refused(finalize(&mut cluster, leader, true), "upgrade_required", "n4 does not respond");
-    assert_refused(finalize(&mut cluster, (leader + 1) % 3, true), "upgrade_required", "n4 does not respond");
+    assert_refused(finalize(&mut cluster, leader), "upgrade_required", "n4 does not respond");
+    assert_refused(finalize(&mut cluster, (leader + 1) % 3), "upgrade_required", "n4 does not respond");
     let learner = cluster.join(3, leader);
     cluster.run_ms(2_000);
     // It announced level 2 a moment ago, and may have been rolled back since.
     cluster.isolate(learner);
-    assert_refused(finalize(&mut cluster, leader, true), "upgrade_required", "n4 does not respond");
+    assert_refused(finalize(&mut cluster, leader), "upgrade_required", "n4 does not respond");
     cluster.blocked.clear();
-    finalize(&mut cluster, leader, false).unwrap();
+    finalize(&mut cluster, leader).unwrap();
     assert_eq!(levels(&cluster), [2; 4]);
-}
-
-#[test]
-fn old_clients_of_any_member_are_named_and_need_force() {
-    let (mut cluster, leader) = Cluster::with_leader(3);
-    let follower = (leader + 1) % 3;
-    let client = |number| OldClient { level: 1, name: format!("gateway {number:03}") };
-    cluster.event(follower, Event::OldClients((0..500).map(client).collect()));
-    assert_eq!(upgrade(&mut cluster, leader).members[follower].old_clients.len(), 16);
-    assert_refused(
-        finalize(&mut cluster, leader, false),
-        "old_clients",
-        &format!("gateway 000 at {}", name(follower as u8)),
-    );
-    assert_eq!(levels(&cluster), [1; 3]);
-    finalize(&mut cluster, leader, true).unwrap();
-    assert_eq!(levels(&cluster), [2; 3]);
 }
 
 #[test]
@@ -118,7 +100,7 @@ fn finalize_is_not_forwarded_to_an_old_leader() {
     cluster.blocked.clear();
     cluster.run_ms(2_000);
     assert_ne!(cluster.leader(), first);
-    assert_refused(finalize(&mut cluster, first, true), "upgrade_required", "the leader");
+    assert_refused(finalize(&mut cluster, first), "upgrade_required", "the leader");
 }
 
 #[test]
@@ -128,8 +110,8 @@ fn binary_below_the_level_is_excluded_and_both_sides_report_it() {
     // It answers the survey, and is rolled back before the level record reaches it.
     let token = cluster.next_token + 1;
     cluster.next_token = token;
-    let request = NodeRequest::Finalize { id: "f".into(), level: 2, force: false, timeout_ms: 3_000 };
-    cluster.event(leader, Event::Request { token, request: request.into() });
+    let request = NodeRequest::from(LeaderRequest::Finalize { id: "f".into(), level: 2 }).within(3_000);
+    cluster.event(leader, Event::Request { token, request });
     while cluster.written[leader].len() < 2 {
         let (from, to, payload) = cluster.wire.pop_front().unwrap();
         cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
@@ -158,14 +140,17 @@ fn level_record_is_refused_as_an_ordinary_write() {
     let mut many = Many::default();
     assert!(many.push(&record));
     for request in [
-        NodeRequest::Write { request: record.clone(), by: String::new(), timeout_ms: 1_000 },
-        NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 1_000 },
+        NodeRequest::from(Write::one(record.clone())).within(1_000),
+        NodeRequest::from(Write::many(many.into_bytes())).within(1_000),
     ] {
         let reply = response(&mut cluster, leader, request);
         assert!(matches!(&reply, NodeReply::Failed(error) if error.code == "bad_request"), "{reply:?}");
     }
-    let reply =
-        response(&mut cluster, leader, NodeRequest::Write { request: record, by: "kim".into(), timeout_ms: 1_000 });
+    let reply = response(
+        &mut cluster,
+        leader,
+        NodeRequest::from(Write { by: "kim".into(), ..Write::one(record) }).within(1_000),
+    );
     assert!(format!("{reply:?}").contains("reserved_key"), "{reply:?}");
     assert_eq!(levels(&cluster), [1; 3]);
 }
@@ -179,34 +164,11 @@ fn unknown_verb_is_unsupported() {
     assert!(many.push(&request("known", open("carol")).encode()));
     assert!(many.push(&unknown));
     for request in [
-        NodeRequest::Write { request: unknown, by: String::new(), timeout_ms: 1_000 },
-        NodeRequest::WriteMany { requests: many.into_bytes(), by: String::new(), timeout_ms: 1_000 },
+        NodeRequest::from(Write::one(unknown)).within(1_000),
+        NodeRequest::from(Write::many(many.into_bytes())).within(1_000),
     ] {
         let reply = response(&mut cluster, (leader + 1) % 3, request);
         assert!(matches!(&reply, NodeReply::Failed(error) if error.code == "unsupported"), "{reply:?}");
     }
     assert_eq!(cluster.balance_at(leader, "carol"), None);
-}
-
-#[test]
-fn unknown_peer_message_is_not_a_fault_and_a_forwarded_one_is_refused() {
-    let (mut cluster, leader) = Cluster::with_leader(3);
-    let peer = (leader + 1) % 3;
-    let call = CallId { process: 1, ticket: 2 };
-    let body = Body::Forward { call, request: NodeRequest::Status };
-    let frame = Envelope { incarnation: peer as u64 + 100, wall_ms: cluster.true_ms(), body }.encode();
-    // The variant of the body, and that of the request in it.
-    for (offset, responses) in [(16, 0), (36, 1)] {
-        let mut payload = frame.clone();
-        payload[offset] = 200;
-        cluster.event(leader, Event::Frame { from: NodeId::at(peer), payload });
-        assert_eq!(cluster.wire.len(), responses);
-    }
-    let body = decode(&cluster.wire[0].2).body;
-    let is_unsupported = |reply: &NodeReply| matches!(reply, NodeReply::Failed(error) if error.code == "unsupported");
-    assert!(
-        matches!(&body, Body::Answer { call: to, reply: Some(reply) } if *to == call && is_unsupported(reply)),
-        "{body:?}"
-    );
-    assert!(cluster.diagnosis(leader).members[peer].dropped.is_empty());
 }

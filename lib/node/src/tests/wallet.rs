@@ -1,5 +1,6 @@
 //! Draws, holds that change, forced and open steps, annotations and limits.
 
+use raftbank_api::{Consistency, StateQuery, Write};
 use raftbank_ledger::{AmountLimit, Asset, Leg, Metadata, Original, Step, Transaction};
 
 use super::cluster::{money, request};
@@ -52,10 +53,7 @@ fn at_level_3() -> (Cluster, usize) {
 
 /// The outcome, and each reported account with its balance and held amount.
 fn summary(reply: &NodeReply) -> String {
-    let (NodeReply::WrittenWithBalances { written, balances } | NodeReply::DryRun { written, balances, .. }) = reply
-    else {
-        panic!("{reply:?}")
-    };
+    let raftbank_api::ExecutedReply { written, balances, .. } = cluster::executed(reply);
     let outcome = match &written.outcome {
         _ if written.duplicate => "duplicate",
         WriteOutcome::Committed => "committed",
@@ -91,7 +89,9 @@ fn forced_step_travels_only_as_a_single_write() {
     let chargeback = transaction("chargeback", vec![forced()]);
     let request = chargeback.encode();
     let by = String::new();
-    for wrapped in [batch(&chargeback), NodeRequest::ChangeMembers { request, by, force: true, timeout_ms: 3_000 }] {
+    for wrapped in
+        [batch(&chargeback), NodeRequest::from(Write { by, force: true, ..Write::one(request) }).within(3_000)]
+    {
         assert_eq!(error(response(&mut cluster, at, wrapped)), "bad_request");
     }
     assert_eq!(summary(&response(&mut cluster, at, write(&chargeback))), "committed alice=150/30 bob=-50/0");
@@ -131,7 +131,10 @@ fn dry_run_write_and_retry_report_the_same_accounts() {
         assert_eq!(summary(&response(&mut cluster, at, write(&refund("twice", &night)))), "exceeds_original");
         let ids = ["usage", "sweep", "order"].map(str::to_owned).to_vec();
         let rows = vec![Some((0, "usage-back".to_owned())), None, Some((20, "night-back".to_owned()))];
-        assert_eq!(response(&mut cluster, at, NodeRequest::Returned { ids }), NodeReply::Returned { rows });
+        assert_eq!(
+            cluster::refunded(&response(&mut cluster, at, NodeRequest::read(StateQuery::Ids(ids), Consistency::Local))),
+            rows
+        );
         cluster.assert_same_tips();
     }
 }
@@ -141,7 +144,7 @@ fn limit_holds_in_a_batch_after_the_hold_has_grown() {
     let (mut cluster, at) = at_level_3();
     response(&mut cluster, at, write(&transaction("grow", vec![adjust(31, None)])));
     let reply = response(&mut cluster, at, batch(&limited_post("capture", 30)));
-    let NodeReply::WrittenMany { results } = reply else { panic!("{reply:?}") };
+    let NodeReply::WrittenMany { results, .. } = reply else { panic!("{reply:?}") };
     let [Ok(Written { outcome: WriteOutcome::Refused { code, .. }, .. })] = &results[..] else { panic!("{results:?}") };
     assert_eq!(code, "exceeds_limit");
 }

@@ -1,6 +1,6 @@
 //! Clients that watch a node, each with its own interest.
 
-use raftbank_api::{Interest, NodeRequest, NodeRole, WatchEvent};
+use raftbank_api::{Interest, NodeQuery, NodeRequest, NodeRole, WatchEvent};
 
 use super::cluster::{Cluster, balance_of, credit, is_committed};
 use crate::Event;
@@ -16,11 +16,13 @@ fn message(event: &WatchEvent) -> Option<(&str, &str)> {
 fn watchers_receive_only_the_events_that_they_asked_for() {
     let (mut cluster, old) = Cluster::with_leader(3);
     let others = [(old + 1) % 3, (old + 2) % 3];
-    let watch = |cluster: &mut Cluster, interest| others.map(|at| cluster.send(at, NodeRequest::Watch(interest)));
+    let watch = |cluster: &mut Cluster, interest| {
+        others.map(|at| cluster.send(at, NodeRequest::from(NodeQuery::Watch(interest))))
+    };
     let roles = watch(&mut cluster, Interest::Node);
     let tracers = watch(&mut cluster, Interest::Messages);
-    let [all, blocks] =
-        [Interest::Balances, Interest::Blocks].map(|interest| cluster.send(others[0], NodeRequest::Watch(interest)));
+    let [all, blocks] = [Interest::Balances, Interest::Blocks]
+        .map(|interest| cluster.send(others[0], NodeRequest::from(NodeQuery::Watch(interest))));
     cluster.isolate(old);
     cluster.run_ms(3_000);
     let new = others.into_iter().position(|at| cluster.node(at).role().1.map(|id| id.position()) == Some(at)).unwrap();

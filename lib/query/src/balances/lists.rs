@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use raftbank_api::{AccountsReply, NodeReply, When};
+use raftbank_api::{NodeReply, When};
 use raftbank_ledger::{Account, AccountSnapshot, AccountState, Day, Totals, accounts_named};
 
 use super::booked;
@@ -80,12 +80,16 @@ fn row(source: &impl Source, account: &Account, point: Point) -> Result<Option<(
     Ok(state(source, account, point)?.map(|state| (account.as_str().to_owned(), state.encode())))
 }
 
-pub fn account_at(source: &impl Source, account: &Account, at: When) -> Result<NodeReply, Error> {
+/// Streams one account at a past point, or none if it did not exist.
+///
+/// # Errors
+/// See [`Error`].
+pub fn account_at(source: &impl Source, account: &str, at: When, sink: &impl Sink) -> Result<NodeReply, Error> {
     let (point, height) = resolve(source, at)?;
-    Ok(NodeReply::Accounts(AccountsReply { height, accounts: row(source, account, point)?.into_iter().collect() }))
+    listing::stream(height, row(source, &Account::parse(account)?, point).transpose().into_iter(), sink)
 }
 
-/// All accounts at a point in the chain, in name order: as a stream, or else in one reply. `known` supplies the names.
+/// Streams all accounts at a point in the chain, in name order. `known` supplies the names.
 ///
 /// # Errors
 /// See [`Error`].
@@ -93,7 +97,6 @@ pub fn accounts_at(
     source: &impl Source,
     known: &AccountSnapshot,
     at: When,
-    is_stream: bool,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let (point, height) = resolve(source, at)?;
@@ -102,11 +105,7 @@ pub fn accounts_at(
     let rows = (0..)
         .zip(&names)
         .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, point)));
-    let rows = rows.filter_map(Result::transpose);
-    if is_stream {
-        return listing::stream(height, rows, sink);
-    }
-    Ok(NodeReply::Accounts(AccountsReply { height, accounts: rows.collect::<Result<_, _>>()? }))
+    listing::stream(height, rows.filter_map(Result::transpose), sink)
 }
 
 /// The sums under a prefix at a point in the chain. `known` supplies the names.

@@ -1,8 +1,8 @@
-//! Answers `NodeRequest::Facts`: from memory as far as possible, and the rest from the index.
+//! Answers a [`FactsQuery`]: from memory as far as possible, and the rest from the index.
 
 use std::collections::BTreeSet;
 
-use raftbank_api::{ASSETS_ASKED_MAX, FactsQuery, FactsReply, FailKind, HeldRow, NodeReply};
+use raftbank_api::{FactsQuery, FactsReply, FailKind, HeldRow, NodeReply};
 use raftbank_ledger::{
     Account, Entry, LineKind, Operation, Pending, RelatedHold, Request, RequestId, STEPS_MAX, State, Step, Transaction,
 };
@@ -30,7 +30,7 @@ impl Gathering {
     /// The query is malformed or too long.
     pub fn begin(query: FactsQuery, state: &State) -> Result<Self, Error> {
         let FactsQuery { accounts, holds, payments, entries, .. } = query;
-        if accounts.len() > ASSETS_ASKED_MAX
+        if accounts.len() > FactsQuery::ACCOUNTS_MAX
             || holds.len() + payments.len() > STEPS_MAX
             || entries.len() > FactsQuery::ENTRIES_MAX
         {
@@ -57,10 +57,6 @@ impl Gathering {
         }
         gathering.entries = entries.iter().map(|id| parse_id(id)).collect::<Result<_, _>>()?;
         Ok(gathering)
-    }
-
-    pub(crate) fn of_refund(payment: RequestId, step: Option<u8>, id: Option<RequestId>) -> Self {
-        Self { payments: [(payment, step)].into(), entries: id.into_iter().collect(), ..Self::default() }
     }
 
     /// The block that the index must have reached; `None` if it is not needed. That is rarely the newest, for which a
@@ -99,7 +95,7 @@ impl Gathering {
         Ok(self.into_reply())
     }
 
-    pub(crate) fn read(&self, source: &impl Source) -> Result<Facts, Error> {
+    fn read(&self, source: &impl Source) -> Result<Facts, Error> {
         let mut facts = Facts { height: source.head(), ..Facts::default() };
         let mut finder = Finder::new(source);
         let mut entries = self.entries.clone();

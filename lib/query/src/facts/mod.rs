@@ -5,12 +5,16 @@
 
 mod gather;
 
+use raftbank_api::FactsReply;
+use raftbank_ledger::DecodeError;
 use std::collections::{BTreeMap, HashMap};
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{Account, Asset, Assets, Entry, Original, Pending, RequestId, Returned};
 
 pub(crate) use self::gather::Finder;
+use crate::wire::invalid;
+
 pub use self::gather::Gathering;
 
 /// The code of the error that asks for a fresher read. It never reaches a user.
@@ -64,6 +68,31 @@ pub struct RecordedEntry {
 }
 
 impl Facts {
+    /// Adds what a node has sent.
+    ///
+    /// # Errors
+    /// The reply is malformed.
+    pub fn add(&mut self, reply: FactsReply) -> Result<(), DecodeError> {
+        let parse_id = |id: &str| RequestId::parse(id).map_err(invalid("id"));
+        let assets = Assets::decode(&reply.assets)?;
+        for (name, code) in reply.accounts {
+            self.accounts.extend(Some(Account::parse(&name).map_err(invalid("account"))?).zip(assets.get(&code)));
+        }
+        for (id, time_ms, entry) in reply.entries {
+            self.add_entry(parse_id(&id)?, time_ms, Entry::decode(&entry)?);
+        }
+        for (id, total) in reply.refunded {
+            self.refunded.insert(parse_id(&id)?, Returned::decode(&total)?);
+        }
+        for row in reply.holds {
+            self.holds.insert(parse_id(&row.id)?, Pending::decode(&row.pending)?);
+        }
+        self.height = reply.height;
+        self.level = reply.level;
+        self.assets = Some(assets);
+        Ok(())
+    }
+
     /// Checks that they are fresh enough for a conclusion.
     ///
     /// # Errors

@@ -4,6 +4,7 @@ mod refund_list;
 mod refundable;
 mod related;
 
+use raftbank_api::PaymentScope;
 use std::collections::BTreeSet;
 
 use raftbank_api::{NodeReply, Patterns, PaymentQuery, PaymentReply};
@@ -12,7 +13,7 @@ use raftbank_ledger::RequestId;
 use self::refund_list::RefundList;
 pub use self::refundable::{RefundablePart, refund_balances, refundable_parts, refunded_amount};
 use crate::lookup::{RequestState, total_of};
-use crate::movements::Rows;
+use crate::rows::Rows;
 use crate::sink::{check_connected, deliver};
 use crate::{Error, Moved, Position, Sink, Source, parse_id};
 
@@ -21,14 +22,27 @@ pub const HOLD_CHANGES_MAX: usize = 200;
 /// The refunds in one message.
 const REFUNDS_PER_REPLY: usize = 4_096;
 
-/// Answers `NodeRequest::Payment`.
+/// Answers a [`PaymentQuery`].
 pub(crate) fn answer(source: &impl Source, query: &PaymentQuery, sink: &impl Sink) -> Result<NodeReply, Error> {
     let wanted = parse_id(&query.id)?;
     let state = RequestState::read(source, &wanted)?;
     let patterns = Patterns::new(&query.patterns);
-    if query.with_related {
-        return related::answer(source, state, &wanted, &patterns, sink);
+    match query.scope {
+        PaymentScope::Details => {}
+        PaymentScope::Lists => send_lists(source, &state, &wanted, &patterns, sink)?,
+        PaymentScope::Related => return related::answer(source, state, &wanted, &patterns, sink),
     }
+    Ok(NodeReply::Payment(Box::new(PaymentReply::new(state.into_reply(source)?))))
+}
+
+/// Sends the newest steps of the request's hold, and its refunds.
+fn send_lists(
+    source: &impl Source,
+    state: &RequestState,
+    wanted: &RequestId,
+    patterns: &Patterns<'_>,
+    sink: &impl Sink,
+) -> Result<(), Error> {
     let mut rows = Rows::new(source, sink);
     if let Some((hold, _)) = &state.hold {
         // One more shows whether any are left out.
@@ -37,11 +51,11 @@ pub(crate) fn answer(source: &impl Source, query: &PaymentQuery, sink: &impl Sin
         }
     }
     rows.flush()?;
-    for refunds in refunds(source, &state, &wanted, &patterns, sink)?.chunks(REFUNDS_PER_REPLY) {
+    for refunds in refunds(source, state, wanted, patterns, sink)?.chunks(REFUNDS_PER_REPLY) {
         let rows = refunds.iter().map(|(_, id, amount)| (id.to_string(), amount.clone())).collect();
         deliver(sink, &NodeReply::RefundList { rows })?;
     }
-    Ok(NodeReply::Payment(Box::new(PaymentReply::new(state.into_reply(source)?))))
+    Ok(())
 }
 
 /// The refunds of the request that concern these accounts, as [`RefundList::finish`] returns them.

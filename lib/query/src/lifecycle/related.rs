@@ -7,7 +7,7 @@ use raftbank_ledger::{Block, LineKind, Metadata, Outcome, Pending, RequestId};
 
 use super::{concerns, refunds};
 use crate::lookup::{RequestState, total_of};
-use crate::movements::Rows;
+use crate::rows::Rows;
 use crate::search::send_holds;
 use crate::{Error, Moved, Position, Sink, Source};
 

@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 
 use raftbank_api::{
     ACCOUNT_ROWS_MAX, AccountQuery, ApiError, FailKind, NodeReply, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
-    TurnoverReply, TurnoverSums, UNSUPPORTED, When,
+    TurnoverReply, TurnoverSums, When,
 };
 use raftbank_ledger::{Account, AccountSnapshot, Asset, Balance, Day};
 
@@ -49,7 +49,6 @@ pub fn turnover(
         TurnoverGroup::Day => scan.by_period(Period::Day)?,
         TurnoverGroup::Month => scan.by_period(Period::Month)?,
         TurnoverGroup::Counterpart => scan.by_counterpart()?,
-        _ => return Err(Error::failed(FailKind::Usage, UNSUPPORTED, "unknown group")),
     };
     reply.has_more = reply.rows.len() > limit;
     reply.rows.truncate(limit);
@@ -179,7 +178,8 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
         mut each: impl FnMut(&Batch<'_>) -> Result<bool, Error>,
     ) -> Result<(), Error> {
         let patterns = self.query.patterns.clone();
-        let mut page = AccountQuery { after: after.to_owned(), patterns, limit: size as u32, contains: String::new() };
+        let mut page =
+            AccountQuery { after: after.to_owned(), patterns, limit: size as u32, ..AccountQuery::default() };
         let mut done = 0;
         loop {
             let rows = self.known.rows().filter(|(account, _)| self.prefix.matches(account));

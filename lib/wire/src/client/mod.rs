@@ -21,14 +21,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_REQUEST, KIND_STREAM};
 use crate::frame::{Frame, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, ReadTimeouts, Ticket, next_frame};
 use crate::hello::{ClientHello, HelloError, OTHER_VERSION, ServerHello, greet};
-use crate::leader_notice::{LEADERLESS, NOTICE_ID, SUBSCRIBE, has_word};
+use crate::leader_notice::NOTICE_ID;
 use crate::queue::Queue;
 use crate::split_socket;
-use raftbank_api::software::{LEVEL_MAX, Software, announced_cluster};
-use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply};
+use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply, SOFTWARE_BYTES_MAX, printable};
 
-/// The name and version announced to servers.
-const SOFTWARE: &str = concat!("raftbank-wire/", env!("CARGO_PKG_VERSION"));
 /// The limits of the write queue.
 const QUEUE_FRAMES_MAX: usize = 1_024;
 const QUEUE_BYTES_MAX: usize = 4 << 20;
@@ -90,7 +87,7 @@ struct Inner<Q: Question> {
     shared: Arc<Shared<Q::Reply>>,
     /// One permit per call that the server accepts concurrently.
     permits: Semaphore,
-    server: Software,
+    server: String,
     cluster: Option<[u8; 32]>,
     patience: Duration,
 }
@@ -127,13 +124,12 @@ impl<Q: Question> Connection<Q> {
         let deadline = Instant::now() + limit;
         let unreachable = |what: String| ClientError::Unreachable { path: path.to_owned(), what };
         let mut stream = open(path, deadline).await.map_err(|error| unreachable(explain(&error)))?;
-        let software = format!("{} {SUBSCRIBE}", Software::announce(SOFTWARE, LEVEL_MAX));
-        let hello = ClientHello { software, daemon: Q::DAEMON };
+        let hello = ClientHello { daemon: Q::DAEMON };
         let left = deadline.saturating_duration_since(Instant::now());
         let greeting = timeout_at(deadline, greet(&mut stream, &hello, left)).await;
-        let (announcement, in_flight_max, patience_ms) = match greeting {
-            Ok(Ok(ServerHello::Welcome { software, in_flight_max, patience_ms })) => {
-                (software, in_flight_max, patience_ms)
+        let (software, cluster, knows_leader, in_flight_max, patience_ms) = match greeting {
+            Ok(Ok(ServerHello::Welcome { software, cluster, knows_leader, in_flight_max, patience_ms })) => {
+                (software, cluster, knows_leader, in_flight_max, patience_ms)
             }
             Ok(Ok(ServerHello::Refuse { code, message })) => return Err(ClientError::Refused { code, message }),
             // The server is running, so callers must not take it for a stopped one.
@@ -148,10 +144,9 @@ impl<Q: Question> Connection<Q> {
             Ok(Err(error)) => return Err(unreachable(format!("handshake: {error}"))),
             Err(_) => return Err(unreachable(format!("no response within {limit:?}; is the process stopped?"))),
         };
-        let server = Software::parse(&announcement);
-        let cluster = announced_cluster(&announcement);
+        let server = printable(&software, SOFTWARE_BYTES_MAX);
         let shared = Arc::new(Shared {
-            knows_leader: watch::Sender::new(!has_word(&announcement, LEADERLESS)),
+            knows_leader: watch::Sender::new(knows_leader),
             queue: Queue::new(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX),
             waiting: Mutex::new(Waiting { next_id: CONNECTION_ID + 1, waiters: HashMap::new(), closed_reason: None }),
         });
@@ -163,31 +158,12 @@ impl<Q: Question> Connection<Q> {
 
     /// The server's name and version.
     pub fn server(&self) -> &str {
-        &self.inner.server.name
+        &self.inner.server
     }
 
-    /// The highest feature level that the server supports.
-    pub fn level(&self) -> u32 {
-        self.inner.server.level
-    }
-
-    /// The identity of the server's cluster; `None` for a relay. A node of level 1 does not announce it and is asked.
-    ///
-    /// # Errors
-    /// That node does not respond within `limit`.
-    pub async fn cluster(&self, limit: Duration) -> Result<Option<[u8; 32]>, ClientError> {
-        let Some(question) = Q::about_cluster().filter(|_| self.inner.server.level == 1) else {
-            return Ok(self.inner.cluster);
-        };
-        let unknown =
-            |reason: String| ClientError::NotSent(format!("the node did not report its cluster id: {reason}"));
-        let reply = self.call(&question, limit).await.map_err(|error| unknown(error.to_string()))?;
-        Ok(reply.into_result().map_err(|error| unknown(error.message))?.cluster())
-    }
-
-    /// The local response to a request above the server's feature level, which is not sent.
-    fn unsupported(&self, request: &Q) -> Option<Q::Reply> {
-        (request.level() > self.inner.server.level).then(|| ApiError::unsupported(self.server()).into())
+    /// The identity of the server's cluster; `None` for a relay.
+    pub fn cluster(&self) -> Option<[u8; 32]> {
+        self.inner.cluster
     }
 
     /// The response timeout that the server recommends.
@@ -221,9 +197,6 @@ impl<Q: Question> Connection<Q> {
     /// # Errors
     /// The connection ended or the call timed out; see [`ClientError::not_sent`].
     pub async fn call(&self, request: &Q, limit: Duration) -> Result<Q::Reply, ClientError> {
-        if let Some(reply) = self.unsupported(request) {
-            return Ok(reply);
-        }
         let deadline = Instant::now() + limit;
         let permit = match self.inner.permits.try_acquire() {
             Ok(permit) => Ok(Ok(permit)),
@@ -251,10 +224,6 @@ impl<Q: Question> Connection<Q> {
     /// cancels the stream.
     pub async fn stream(&self, request: &Q) -> mpsc::Receiver<Q::Reply> {
         let (sender, receiver) = mpsc::channel(STREAM_ITEMS_MAX);
-        if let Some(reply) = self.unsupported(request) {
-            let _ = sender.try_send(reply);
-            return receiver;
-        }
         let failed = sender.clone();
         match self.send(KIND_STREAM, request, Instant::now() + STALL, |_| Waiter::Stream(sender)).await {
             Ok(sent) => sent.detach(),

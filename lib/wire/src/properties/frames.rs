@@ -105,11 +105,11 @@ proptest! {
         in_flight_max in any::<u32>(),
         patience_ms in any::<u32>(),
     ) {
-        let welcome = ServerHello::Welcome { software: software.clone(), in_flight_max, patience_ms };
+        let welcome = ServerHello::Welcome { software: software.clone(), cluster: None, knows_leader: true, in_flight_max, patience_ms };
         for answer in [welcome, ServerHello::Refuse { code, message }] {
             assert_notices_damage(&spell(&answer), respell_server_hello);
         }
-        assert_notices_damage(&spell(&ClientHello { software, daemon: Daemon::Node }), respell_client_hello);
+        assert_notices_damage(&spell(&ClientHello { daemon: Daemon::Node }), respell_client_hello);
     }
 
     #[test]

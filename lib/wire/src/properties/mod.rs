@@ -4,4 +4,3 @@
 
 mod api;
 mod frames;
-mod values;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-use raftbank_api::software::{LEVEL_MAX, Software, announce_cluster};
 use raftbank_api::{ApiError, Daemon, FailKind, Question};
 use raftbank_codec::{decode, encode};
 use tokio::io::{AsyncRead, BufReader};
@@ -18,11 +17,9 @@ use super::responder::{Connection, Incoming, Responder};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_STREAM, LAST};
 use crate::frame::{Frame, FrameError, REQUEST_BYTES_MAX, ReadTimeouts, next_frame};
 use crate::hello::{self, ClientHello, HelloError, ServerHello};
-use crate::leader_notice::{self, LEADERLESS, SUBSCRIBE, has_word};
-use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::Queue;
-use crate::split_socket;
 use crate::user_names::User;
+use crate::{leader_notice, split_socket};
 
 /// Limits of a connection's reply queue. Above them streams wait or lag.
 const QUEUE_FRAMES_MAX: usize = 4_096;
@@ -31,8 +28,6 @@ const QUEUE_BYTES_MAX: usize = 8 << 20;
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout for looking up a writer's user name. It is below the default client timeout, so the client sees the error.
 const AUTHOR_LOOKUP_TIMEOUT: Duration = Duration::from_secs(4);
-/// Timeout for looking up a user name that is only displayed.
-const LABEL_LOOKUP_TIMEOUT: Duration = Duration::from_millis(200);
 /// Size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
@@ -59,21 +54,13 @@ pub(super) async fn serve<Q: Question>(
     config: Arc<ServerConfig>,
     unread: Arc<AtomicUsize>,
     requests: mpsc::Sender<Incoming<Q>>,
-    old_clients: watch::Sender<OldProcesses>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let (client, knows_leader) = match accept_handshake(&mut stream, &config, Q::DAEMON).await {
+    let knows_leader = match accept_handshake(&mut stream, &config, Q::DAEMON).await {
         Ok(accepted) => accepted,
         Err(error) => return tracing::debug!("closed a client connection: {error}"),
     };
-    let mut user =
-        config.user_names.clone().zip(stream.peer_cred().ok()).map(|(names, peer)| User::new(names, peer.uid()));
-    let _listed = if client.level < LEVEL_MAX {
-        let name = if let Some(user) = &mut user { user.name(LABEL_LOOKUP_TIMEOUT).await } else { None };
-        Some(Listed::new(old_clients, &stream, client, name.as_deref()))
-    } else {
-        None
-    };
+    let user = config.user_names.clone().zip(stream.peer_cred().ok()).map(|(names, peer)| User::new(names, peer.uid()));
     let by_owner = is_owner(&stream);
     let by_root = stream.peer_cred().is_ok_and(|peer| peer.uid() == 0);
     let queue = Queue::counted(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX, unread);
@@ -121,26 +108,26 @@ pub(super) async fn serve<Q: Question>(
     queue.discard();
 }
 
-/// Returns the client's software, and the source of its leader notices if it has subscribed to them.
+/// Returns the source of the client's leader notices.
 async fn accept_handshake(
     stream: &mut UnixStream,
     config: &ServerConfig,
     daemon: Daemon,
-) -> Result<(Software, Option<watch::Receiver<bool>>), HelloError> {
+) -> Result<Option<watch::Receiver<bool>>, HelloError> {
     match hello::read::<ClientHello>(stream, config.handshake).await.and_then(|hello| hello.for_daemon(daemon)) {
-        Ok(client) => {
+        Ok(_) => {
             let in_flight_max = u32::try_from(config.in_flight_max).unwrap_or(u32::MAX);
             let patience_ms = u32::try_from(config.patience.as_millis()).unwrap_or(u32::MAX);
-            let cluster = config.cluster.as_ref().map(announce_cluster).unwrap_or_default();
-            let mut software = Software::announce(&config.software, LEVEL_MAX) + &cluster;
-            let mut knows_leader = config.knows_leader.clone().filter(|_| has_word(&client.software, SUBSCRIBE));
-            let is_leaderless = knows_leader.as_mut().is_some_and(|state| !*state.borrow_and_update());
-            if is_leaderless {
-                software += &format!(" {LEADERLESS}");
-            }
-            let hello = ServerHello::Welcome { software, in_flight_max, patience_ms };
+            let mut notices = config.knows_leader.clone();
+            let hello = ServerHello::Welcome {
+                software: config.software.clone(),
+                cluster: config.cluster,
+                knows_leader: notices.as_mut().is_none_or(|state| *state.borrow_and_update()),
+                in_flight_max,
+                patience_ms,
+            };
             hello::write(stream, &hello, config.handshake).await?;
-            Ok((Software::parse(&client.software), knows_leader))
+            Ok(notices)
         }
         Err(error) => {
             let hello = ServerHello::Refuse { code: error.code().to_owned(), message: error.to_string() };
@@ -175,24 +162,20 @@ async fn read<Q: Question>(
             connection.cancel(id);
             continue;
         }
-        let request: Option<Q> = match decode(body, u64::from(REQUEST_BYTES_MAX)) {
-            Ok(request) => Some(request),
-            Err(error) if error.is_unknown_variant() => None,
+        let mut request: Q = match decode(body, u64::from(REQUEST_BYTES_MAX)) {
+            Ok(request) => request,
             Err(error) => return Some(("bad_request", error.to_string())),
         };
         let name = match &mut user {
-            Some(user) if request.as_ref().is_some_and(Q::has_author) => author(user).await.map(Some),
+            Some(user) if request.as_write().is_some() => author(user).await.map(Some),
             _ => Ok(None),
         };
         let permit = Arc::clone(permits).acquire_owned().await.ok()?;
-        let dropped = if request.as_ref().is_some_and(Q::writes) { FailKind::Unknown } else { FailKind::NotExecuted };
+        let dropped = if request.writes() { FailKind::Unknown } else { FailKind::NotExecuted };
         let responder = Responder::new(id, Arc::clone(connection), kind == KIND_STREAM, dropped, permit);
-        match (request, name) {
-            (Some(request), Ok(user)) => {
-                requests.send(Incoming { request, by_owner, by_root, user, responder }).await.ok()?
-            }
-            (Some(_), Err(error)) => _ = responder.finish(&error.into()),
-            (None, _) => _ = responder.finish(&ApiError::unsupported(&config.software).into()),
+        match name {
+            Ok(user) => requests.send(Incoming { request, by_owner, by_root, user, responder }).await.ok()?,
+            Err(error) => _ = responder.finish(&error.into()),
         }
     }
 }

@@ -14,7 +14,6 @@ use tokio::time::{sleep, timeout};
 use super::config::ServerConfig;
 use super::connection::{is_owner, refuse, serve};
 use super::responder::Incoming;
-use crate::old_clients::OldProcesses;
 
 /// Maximum number of excess connections that are being sent a refusal. Any others are closed silently.
 const REFUSALS_MAX: usize = 8;
@@ -29,7 +28,6 @@ pub(super) async fn accept<Q: Question>(
     listener: UnixListener,
     config: ServerConfig,
     requests: mpsc::Sender<Incoming<Q>>,
-    old_clients: watch::Sender<OldProcesses>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let config = Arc::new(config);
@@ -67,7 +65,6 @@ pub(super) async fn accept<Q: Question>(
                 Arc::clone(&config),
                 Arc::clone(&unread),
                 requests.clone(),
-                old_clients.clone(),
                 stopped.clone(),
             ));
         } else if open < config.connections_max + REFUSALS_MAX {

@@ -23,14 +23,12 @@ pub use self::listener::ACCEPT_ADVICE;
 use self::listener::accept;
 pub use self::responder::{Incoming, Responder};
 pub use self::socket::{BindError, Bound, SOCKET_PATH_BYTES_MAX, bind, check_path};
-use crate::old_clients::OldProcesses;
 
 /// A running server.
 #[derive(Debug)]
 pub struct Server {
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
-    old_clients: watch::Receiver<OldProcesses>,
     path: PathBuf,
 }
 
@@ -41,17 +39,11 @@ pub struct Server {
 pub fn spawn<Q: Question>(bound: Bound, config: ServerConfig, requests: mpsc::Sender<Incoming<Q>>) -> Server {
     let (stop, stopped) = watch::channel(false);
     let path = bound.path;
-    let (listed, old_clients) = watch::channel(OldProcesses::new());
-    let task = tokio::spawn(accept(bound.listener, config, requests, listed, stopped));
-    Server { stop, task, old_clients, path }
+    let task = tokio::spawn(accept(bound.listener, config, requests, stopped));
+    Server { stop, task, path }
 }
 
 impl Server {
-    /// The connected clients that support a lower feature level than this build.
-    pub fn old_clients(&self) -> watch::Receiver<OldProcesses> {
-        self.old_clients.clone()
-    }
-
     /// Stops accepting connections and requests, waits up to `grace` for responses in flight, and removes the socket.
     pub async fn shutdown(mut self, grace: Duration) {
         let _ = self.stop.send(true);

@@ -5,21 +5,24 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, BalanceReply, Daemon, FailKind, Interest, NodeReply, NodeRequest, RelayRequest, When};
+use raftbank_api::{
+    AccountReply, ApiError, BalanceReply, Command, Consistency, Daemon, FailKind, IndexQuery, Interest, NodeQuery,
+    NodeReply, NodeRequest, Query, RelayRequest, StateQuery, When, Write,
+};
 use raftbank_codec::{decode, encode};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{UnixListener, UnixStream};
+use tokio::net::UnixStream;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::*;
 use crate::client::{ClientError, Connection, NodeConnection};
-use crate::envelope::{self, CONNECTION_ID, parse_reply};
+use crate::envelope::{CONNECTION_ID, parse_reply};
 use crate::frame::{Frame, REPLY_BYTES_MAX, ReadTimeouts, read_frame};
-use crate::hello::{self, ClientHello, ServerHello, greet};
+use crate::hello::{ClientHello, ServerHello, greet};
 
 const LIMIT: Duration = Duration::from_secs(20);
 const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(LIMIT), frame: LIMIT };
@@ -84,16 +87,16 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>, unanswered: w
     let mut kept = Vec::new();
     let mut streams = JoinSet::new();
     while let Some(Incoming { request, responder, .. }) = requests.recv().await {
-        match request {
-            NodeRequest::Balance { account, local, .. } => {
-                responder.finish(&balance(account, local));
+        match request.command {
+            Command::Read(Query::State(StateQuery::Account { account, .. }), consistency) => {
+                responder.finish(&balance(account, consistency.is_stale()));
             }
-            NodeRequest::Get { .. } | NodeRequest::Write { .. } | NodeRequest::WriteMany { .. } => {
+            Command::Read(Query::State(StateQuery::Get(_)), _) | Command::Write(_) => {
                 kept.push(responder);
                 unanswered.send_replace(kept.len());
             }
-            NodeRequest::Status => drop(responder),
-            NodeRequest::Blocks { to: Some(When::Height(to)), .. } => {
+            Command::Node(NodeQuery::Status { .. }) => drop(responder),
+            Command::Read(Query::Index(IndexQuery::Blocks { to: Some(When::Height(to)), .. }), _) => {
                 streams.spawn(async move {
                     for n in 0..to {
                         if !send_when_room(&responder, &NodeReply::Block { bytes: vec![n as u8; 100_000] }).await {
@@ -103,7 +106,7 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>, unanswered: w
                     responder.finish(&NodeReply::End { count: to });
                 });
             }
-            NodeRequest::Watch(_) => {
+            Command::Node(NodeQuery::Watch(_)) => {
                 streams.spawn(async move {
                     while send_when_room(&responder, &NodeReply::Progress { done: 0, total: 0 }).await {
                         sleep(Duration::from_millis(1)).await;
@@ -119,15 +122,20 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>, unanswered: w
 
 fn balance(account: String, local: bool) -> NodeReply {
     let state = vec![account.len() as u8];
-    NodeReply::Balance(BalanceReply { account, state, held: 0, pending: 0, height: 0, local })
+    NodeReply::Account(AccountReply {
+        balance: BalanceReply { account, state, held: 0, pending: 0, height: 0, local },
+        is_frozen: false,
+        metadata: Vec::new(),
+    })
 }
 
 fn balance_request(name: &str) -> NodeRequest {
-    NodeRequest::Balance { account: name.into(), local: false, timeout_ms: 1 }
+    NodeRequest::read(StateQuery::Account { account: name.into(), with_metadata: false }, Consistency::Linearizable)
+        .within(1)
 }
 
 fn unanswered_request() -> NodeRequest {
-    NodeRequest::Get { key: vec![1], local: false, timeout_ms: 1 }
+    NodeRequest::read(StateQuery::Get(vec![1]), Consistency::Linearizable).within(1)
 }
 
 async fn assert_serves(client: &NodeConnection) {
@@ -136,7 +144,7 @@ async fn assert_serves(client: &NodeConnection) {
 
 async fn raw(path: &Path) -> UnixStream {
     let mut stream = UnixStream::connect(path).await.unwrap();
-    let hello = ClientHello { software: "test".into(), daemon: Daemon::Node };
+    let hello = ClientHello { daemon: Daemon::Node };
     let answer = greet(&mut stream, &hello, LIMIT).await.unwrap();
     assert!(matches!(answer, ServerHello::Welcome { .. }));
     stream
@@ -148,59 +156,6 @@ async fn rest(stream: &mut UnixStream) -> Vec<u8> {
     // A reset after the last byte also counts as the end.
     let _ = timeout(LIMIT, stream.read_to_end(&mut bytes)).await.unwrap();
     bytes
-}
-
-#[tokio::test]
-async fn unknown_request_is_unsupported_and_the_connection_stays_open() {
-    let fixture = fixture(|_| {}).await;
-    let mut stream = raw(&fixture.path).await;
-    let unknown_interest = [&encode(&NodeRequest::Watch(Interest::Node))[..4], &[99, 0, 0, 0]].concat();
-    let unsupported = NodeReply::Failed(ApiError::unsupported("bank/1"));
-    let requests = [
-        (vec![200, 0, 0, 0, 1, 2, 3], unsupported.clone()),
-        (unknown_interest, unsupported),
-        (encode(&balance_request("alice")), balance("alice".into(), false)),
-    ];
-    for (id, (body, expected)) in (1..).zip(requests) {
-        stream.write_all(&Frame::numbered(id, envelope::KIND_REQUEST, body).into_bytes()).await.unwrap();
-        let frame = read_frame(&mut stream, REPLY_BYTES_MAX, TIMEOUTS).await.unwrap();
-        assert_eq!(parse_reply(&frame), Some((id, true, &encode(&expected)[..])));
-    }
-}
-
-#[tokio::test]
-async fn clients_that_announce_no_level_are_listed_while_they_are_connected() {
-    let fixture = fixture(|_| {}).await;
-    let mut old = fixture.server.old_clients();
-    let new = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
-    assert_serves(&new).await;
-    assert!(old.borrow().is_empty());
-    let stream = raw(&fixture.path).await;
-    let listed = timeout(LIMIT, old.wait_for(|all| !all.is_empty())).await.unwrap().unwrap().clone();
-    let listed: Vec<_> = listed.values().map(|process| (process.level, process.pid)).collect();
-    assert_eq!(listed, [(1, i32::try_from(std::process::id()).ok())]);
-    drop(stream);
-    timeout(LIMIT, old.wait_for(|all| all.is_empty())).await.unwrap().unwrap();
-}
-
-#[tokio::test]
-async fn level_1_server_is_not_sent_newer_requests() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("old.sock");
-    let listener = UnixListener::bind(&path).unwrap();
-    let server = tokio::spawn(async move {
-        let (mut stream, _) = listener.accept().await.unwrap();
-        hello::read::<ClientHello>(&mut stream, LIMIT).await.unwrap();
-        let welcome = ServerHello::Welcome { software: "raftbankd/0.2.0".into(), in_flight_max: 8, patience_ms: 0 };
-        hello::write(&mut stream, &welcome, LIMIT).await.unwrap();
-        rest(&mut stream).await
-    });
-    let client = NodeConnection::connect(&path, LIMIT).await.unwrap();
-    let unsupported = NodeReply::Failed(ApiError::unsupported("raftbankd/0.2.0"));
-    assert_eq!(client.call(&NodeRequest::Upgrade, LIMIT).await.unwrap(), unsupported);
-    assert_eq!(client.stream(&NodeRequest::Upgrade).await.recv().await, Some(unsupported));
-    drop(client);
-    assert_eq!(server.await.unwrap(), [0_u8; 0]);
 }
 
 #[tokio::test]
@@ -231,7 +186,7 @@ async fn responses_may_be_reordered_and_calls_time_out() {
     assert_time_out(slow).await;
     assert_serves(&client).await;
     // A dropped responder sends an error.
-    let reply = client.call(&NodeRequest::Status, LIMIT).await.unwrap();
+    let reply = client.call(&NodeRequest::STATUS, LIMIT).await.unwrap();
     assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })), "{reply:?}");
 }
 
@@ -247,7 +202,7 @@ async fn requests_in_flight_are_bounded_and_unsent_ones_are_reported() {
     }
     assert_time_out(calls).await;
     assert_eq!(*fixture.unanswered.borrow(), 4);
-    let large = NodeRequest::Write { request: vec![0; 2 << 20], by: String::new(), timeout_ms: 1 };
+    let large = NodeRequest::from(Write::one(vec![0; 2 << 20])).within(1);
     assert!(client.call(&large, LIMIT).await.unwrap_err().not_sent());
 }
 
@@ -255,7 +210,12 @@ async fn requests_in_flight_are_bounded_and_unsent_ones_are_reported() {
 async fn streams_apply_backpressure_and_can_be_cancelled() {
     let fixture = fixture(|_| {}).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
-    let mut blocks = client.stream(&NodeRequest::Blocks { from: When::Height(0), to: Some(When::Height(500)) }).await;
+    let mut blocks = client
+        .stream(&NodeRequest::read(
+            IndexQuery::Blocks { from: When::Height(0), to: Some(When::Height(500)) },
+            Consistency::Local,
+        ))
+        .await;
     for n in 0..500_u64 {
         if n % 100 == 0 {
             sleep(Duration::from_millis(5)).await;
@@ -265,7 +225,7 @@ async fn streams_apply_backpressure_and_can_be_cancelled() {
     assert_eq!(blocks.recv().await.unwrap(), NodeReply::End { count: 500 });
     assert_eq!(blocks.recv().await, None);
 
-    let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
+    let mut watch = client.stream(&NodeRequest::from(NodeQuery::Watch(Interest::Node))).await;
     assert!(matches!(watch.recv().await.unwrap(), NodeReply::Progress { .. }));
     drop(watch);
     assert_serves(&client).await;
@@ -279,8 +239,8 @@ async fn streams_apply_backpressure_and_can_be_cancelled() {
 async fn shutdown_responds_to_requests_in_flight() {
     let fixture = fixture(|_| {}).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
-    let write = NodeRequest::Write { request: vec![1], by: String::new(), timeout_ms: 1 };
-    let batch = NodeRequest::WriteMany { requests: vec![1], by: String::new(), timeout_ms: 1 };
+    let write = NodeRequest::from(Write::one(vec![1])).within(1);
+    let batch = NodeRequest::from(Write::many(vec![1])).within(1);
     let asked = [(unanswered_request(), FailKind::NotExecuted), (write, FailKind::Unknown), (batch, FailKind::Unknown)];
     let waiting = asked.map(|(request, kind)| {
         let client = client.clone();
@@ -307,7 +267,7 @@ async fn broken_connection_fails_calls_and_streams() {
     let mut fixture = fixture(|_| {}).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let mut waiting = fixture.leave_waiting(&client, 1).await;
-    let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
+    let mut watch = client.stream(&NodeRequest::from(NodeQuery::Watch(Interest::Node))).await;
     watch.recv().await.unwrap();
     assert_serves(&client).await;
     drop(fixture.server);
@@ -344,8 +304,8 @@ async fn protocol_violations_close_only_their_own_connection() {
     }
     // After it.
     let garbage = Frame::numbered(1, 0, [vec![0; 4], vec![0xa5; 30]].concat()).into_bytes();
-    let trailing = Frame::numbered(1, 0, [encode(&NodeRequest::Status), vec![0]].concat()).into_bytes();
-    let reserved = Frame::numbered(CONNECTION_ID, 0, encode(&NodeRequest::Status)).into_bytes();
+    let trailing = Frame::numbered(1, 0, [encode(&NodeRequest::STATUS), vec![0]].concat()).into_bytes();
+    let reserved = Frame::numbered(CONNECTION_ID, 0, encode(&NodeRequest::STATUS)).into_bytes();
     for (bytes, code) in [
         (&noise[..], "frame_too_long"),
         (&[0xff; 4], "frame_too_long"),
@@ -383,7 +343,10 @@ async fn client_that_does_not_read_is_closed() {
     let fixture = fixture(|config| config.stall = Duration::from_millis(50)).await;
     let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let mut stalled = raw(&fixture.path).await;
-    let blocks = encode(&NodeRequest::Blocks { from: When::Height(0), to: Some(When::Height(1_000)) });
+    let blocks = encode(&NodeRequest::read(
+        IndexQuery::Blocks { from: When::Height(0), to: Some(When::Height(1_000)) },
+        Consistency::Local,
+    ));
     stalled.write_all(&Frame::numbered(1, 0, blocks).into_bytes()).await.unwrap();
     let started = Instant::now();
     while stalled.write_all(&Frame::numbered(2, 1, Vec::new()).into_bytes()).await.is_ok() && started.elapsed() < LIMIT

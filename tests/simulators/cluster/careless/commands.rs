@@ -1,6 +1,8 @@
 //! Membership commands with random members. A replacement follows the same plan as `bankctl member replace`.
 
-use raftbank_api::{ApiError, FailKind, MemberPart, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_api::{
+    ApiError, FailKind, LeaderRequest, MemberPart, NodeReply, NodeRequest, Write, WriteOutcome, Written,
+};
 use raftbank_consensus::NodeId;
 use raftbank_frontend::replacement::{Replacement, Seat, Step, seats};
 use raftbank_ledger::{LEVEL_MAX, MemberChange, MemberRole, Members, NodeName, Operation};
@@ -211,12 +213,9 @@ impl World {
 
     fn checked_seats(&mut self) -> Result<Option<Vec<Seat>>, Violation> {
         let Some(node) = self.console()? else { return Ok(None) };
-        let status = self.ask(node, NodeRequest::LeaderStatus { timeout_ms: TIMEOUT_MS })?;
-        let report = self.ask(node, NodeRequest::CheckMembers { timeout_ms: TIMEOUT_MS })?;
-        Ok(match (status, report) {
-            (Some(NodeReply::Status(status)), Some(NodeReply::LeaderReport(report))) => {
-                Some(seats(&status, report.as_deref()))
-            }
+        let request = NodeRequest::from(LeaderRequest::Status { probes_disks: true }).within(TIMEOUT_MS);
+        Ok(match self.ask(node, request)? {
+            Some(NodeReply::Status(status)) => Some(seats(&status, status.consensus.report.as_ref())),
             _ => None,
         })
     }
@@ -230,8 +229,7 @@ impl World {
         for _ in 0..3 {
             let Some(node) = self.console()? else { break };
             let request = request.clone();
-            let request =
-                NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: TIMEOUT_MS };
+            let request = NodeRequest::from(Write::one(request)).within(TIMEOUT_MS);
             let reply = self.ask(node, request)?;
             self.kernel.line(format_args!("the careless operator receives {reply:?}"));
             is_committed = matches!(reply, Some(NodeReply::Written(Written { outcome: WriteOutcome::Committed, .. })));

@@ -12,7 +12,7 @@ mod commands;
 mod recreation;
 mod verdicts;
 
-use raftbank_api::{NodeReply, NodeRequest};
+use raftbank_api::{NodeReply, NodeRequest, Write};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{LEVEL_MAX, Operation, Request, RequestId};
 
@@ -196,7 +196,7 @@ impl World {
     /// Sends one write, and returns whether it was acknowledged within a second.
     fn pay_through(&mut self, node: NodeId) -> Result<bool, Violation> {
         let request = self.new_request(Operation::Put { key: b"night".to_vec(), value: b"paid".to_vec() });
-        let reply = self.ask(node, NodeRequest::Write { request, by: String::new(), timeout_ms: 1_000 })?;
+        let reply = self.ask(node, NodeRequest::from(Write::one(request)).within(1_000))?;
         Ok(matches!(reply, Some(NodeReply::Written(_))))
     }
 

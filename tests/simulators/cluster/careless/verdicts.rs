@@ -3,7 +3,6 @@
 use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_frontend::availability::Verdict;
-use raftbank_frontend::members::NodeView;
 
 use crate::rules::{Violation, violated};
 use crate::simulators::cluster::world::World;
@@ -49,12 +48,8 @@ impl World {
     }
 
     fn verdict_of(&mut self, node: NodeId) -> Result<Verdict, Violation> {
-        let consensus = self.ask(node, NodeRequest::Consensus { with_log: false })?;
-        let report = self.ask(node, NodeRequest::LeaderReport)?;
-        match (consensus, report) {
-            (Some(NodeReply::Consensus(reply)), Some(NodeReply::LeaderReport(report))) => {
-                Ok(Verdict::of(&[NodeView::new(*reply, report.map(|report| *report))], &[]))
-            }
+        match self.ask(node, NodeRequest::STATUS)? {
+            Some(NodeReply::Status(status)) => Ok(Verdict::of(&[*status], &[])),
             other => violated!("{node:?} answers a request for its status with {other:?}"),
         }
     }

@@ -6,7 +6,7 @@
 mod outcomes;
 mod tasks;
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WatchEvent};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WatchEvent, Write};
 use raftbank_client::retry::{Heard, Next, Retry};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{AccountState, Request};
@@ -198,8 +198,10 @@ impl World {
                 let by = many::by(request);
                 let request = request.encode();
                 match self.machine(node).level_max == raftbank_ledger::LEVEL_MAX {
-                    true => NodeRequest::Execute { request, by, timeout_ms, is_remainder: false },
-                    false => NodeRequest::Write { request, by, timeout_ms },
+                    true => {
+                        NodeRequest::from(Write { by, with_details: true, ..Write::one(request) }).within(timeout_ms)
+                    }
+                    false => NodeRequest::from(Write { by, ..Write::one(request) }).within(timeout_ms),
                 }
             }
             Task::Read { request, .. } => request.clone(),

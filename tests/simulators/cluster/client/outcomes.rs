@@ -1,7 +1,9 @@
 //! How commands end, and their entries in the history.
 
 use raftbank_api::settings::PERIOD_NOT_PAST;
-use raftbank_api::{ApiError, FailKind, NodeReply, UNSUPPORTED, UPGRADE_REQUIRED, ValueReply, WriteOutcome, Written};
+use raftbank_api::{
+    AccountReply, ApiError, FailKind, NodeReply, UNSUPPORTED, UPGRADE_REQUIRED, ValueReply, WriteOutcome, Written,
+};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Request;
 
@@ -145,7 +147,7 @@ impl World {
         reply: NodeReply,
     ) -> Result<(), Violation> {
         let (height, sight) = match reply {
-            NodeReply::Balance(reply) => (reply.height, Sight::try_from(reply)),
+            NodeReply::Account(AccountReply { balance: reply, .. }) => (reply.height, Sight::try_from(reply)),
             NodeReply::Accounts(reply) => (reply.height, Sight::try_from(reply)),
             NodeReply::Value(ValueReply { key, value, height }) => (height, Ok(Sight::Value(key, Some(value)))),
             NodeReply::Failed(ApiError {

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::NodeRequest;
+use raftbank_api::{NodeRequest, Write};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Account, Block, Operation, Request, RequestId};
 
@@ -137,7 +137,7 @@ impl World {
 
     fn submit(&mut self, delay_us: u64, node: NodeId, request: &Request, timeout_ms: u32) {
         self.asked.insert(request.encode());
-        let request = NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms };
+        let request = NodeRequest::from(Write::one(request.encode())).within(timeout_ms);
         let epoch = self.machine(node).epoch;
         self.later(delay_us, Event::Request { node, epoch, client: CONTESTANT, copy: 0, request });
     }

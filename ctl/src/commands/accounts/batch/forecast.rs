@@ -3,7 +3,7 @@
 //! The node dry-runs each row on its own, so the ledger's own rules apply. Earlier rows may change balances, so
 //! refusals that depend on them are left out.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written, codes};
+use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Account, Refusal, Request};
 
@@ -15,7 +15,7 @@ use crate::payment_file::Row;
 pub struct Forecast {
     node: NodeClient,
     /// The height that the node must have reached; `None` once a dry run has failed.
-    height_min: Option<u64>,
+    can_dry_run: bool,
 }
 
 /// The predicted outcome of a row.
@@ -37,11 +37,11 @@ impl Prediction {
 
 impl Forecast {
     pub async fn new(node: &NodeClient) -> Self {
-        let height = node.caught_up_height().await.unwrap_or_else(|error| {
+        let node = node.catch_up().await.unwrap_or_else(|error| {
             note(&format!("warning: the rows are checked against a node that may be behind: {}", error.message));
-            0
+            node.local()
         });
-        Self { node: node.clone(), height_min: Some(height) }
+        Self { node, can_dry_run: true }
     }
 
     /// Predicts the outcomes of `rows`, in order.
@@ -75,11 +75,11 @@ impl Forecast {
 
     /// Returns nothing if the node cannot dry-run requests, since the preview is still useful without that.
     async fn try_all(&mut self, rows: &[(Row, Request)]) -> Vec<Prediction> {
-        let (Some(height_min), Some((first, _))) = (self.height_min, rows.first()) else { return Vec::new() };
-        let requests: Vec<Vec<u8>> = rows.iter().map(|(_, request)| request.encode()).collect();
+        let Some((first, _)) = rows.first().filter(|_| self.can_dry_run) else { return Vec::new() };
+        let requests: Vec<Request> = rows.iter().map(|(_, request)| request.clone()).collect();
         let node = self.node.clone();
-        concurrently(requests, move |request| try_one(node.clone(), request, height_min)).await.unwrap_or_else(|why| {
-            self.height_min = None;
+        concurrently(requests, move |request| try_one(node.clone(), request)).await.unwrap_or_else(|why| {
+            self.can_dry_run = false;
             let line = first.line;
             let cause = why.message;
             note(&format!("warning: from line {line} on, only the accounts' names and assets are checked: {cause}"));
@@ -88,11 +88,9 @@ impl Forecast {
     }
 }
 
-async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<Prediction, ApiError> {
-    let query = NodeRequest::ExplainedDryRun { request, by: String::new(), height_min, is_remainder: false };
-    let (Written { outcome, duplicate, .. }, cause) = match node.ask(query).await {
-        Ok(NodeReply::ExplainedDryRun { written, cause, .. }) => (written, cause),
-        Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
+async fn try_one(node: NodeClient, request: Request) -> Result<Prediction, ApiError> {
+    let (Written { outcome, duplicate, .. }, cause) = match node.dry_run(&request).await {
+        Ok(run) => (run.written, run.culprit),
         Err(error) if error.code == codes::ID_REUSED => {
             let cause = "its id was used for a different request, which may be paid already".to_owned();
             return Ok(Prediction { is_recorded: false, refusal: Some((error.code, cause)) });

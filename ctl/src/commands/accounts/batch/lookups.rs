@@ -1,6 +1,6 @@
 //! Concurrent lookups on a node, with a bound on those in flight.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, codes};
+use raftbank_api::{ApiError, FailKind, codes};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Day, Entry, LocalDate, RequestId};
 use tokio::task::JoinSet;
@@ -54,10 +54,9 @@ pub async fn locate<K: Copy + Send + 'static>(
             if RequestId::parse(&id).is_err() {
                 return Ok(None);
             }
-            // The caller has let the node catch up once. `NodeClient::find` would do so for each unused id.
-            match node.ask(NodeRequest::Find { id }).await {
-                Ok(NodeReply::Found { height, index }) => Ok(Some(Located { height, index, key })),
-                Ok(_) => Err(ApiError::new(FailKind::Internal, "internal", "the response does not match the request")),
+            // The caller has let the node catch up once, or found that there is no quorum.
+            match node.local().find(id).await {
+                Ok((height, index)) => Ok(Some(Located { height, index, key })),
                 Err(error) if error.code == codes::UNKNOWN_REQUEST => Ok(None),
                 Err(error) => Err(error),
             }
@@ -73,7 +72,7 @@ pub async fn entries<K: Copy + Ord>(
     mut located: Vec<Located<K>>,
     mut visit: impl FnMut(K, &Entry, bool),
 ) -> Result<(), Failure> {
-    let has_zone = node.calendar().await?.time_zone().is_some();
+    let has_zone = node.local().calendar().await?.time_zone().is_some();
     located.sort_unstable();
     let mut located = located.into_iter().peekable();
     while let Some(height) = located.peek().map(|next| next.height) {

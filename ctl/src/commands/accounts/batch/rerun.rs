@@ -16,8 +16,6 @@ use crate::payment_file::{Priced, at_line};
 const LINES_PAST_END: u64 = 1_000;
 /// The number of ids whose blocks are read together.
 const CHUNK_IDS: u64 = 16_384;
-/// The maximum attempts of the check, which restarts after a failover.
-const ATTEMPTS_MAX: usize = 3;
 
 /// A row whose id is `PREFIX:number`.
 struct Claim {
@@ -43,17 +41,8 @@ pub async fn recorded_lines(
     metadata: &Metadata,
 ) -> Result<Vec<u64>, Failure> {
     let claims = Claims::of(priced, prefix, metadata)?;
-    for _ in 0..ATTEMPTS_MAX {
-        // A lookup is answered from one node's state: only a node that has caught up can say that an id is unused.
-        let socket = node.socket().await;
-        node.catch_up().await?;
-        let lines = claims.compare(node).await?;
-        if node.socket().await == socket {
-            return Ok(lines);
-        }
-    }
-    let message = "no node stayed available long enough to check the prefix's ids (nothing was executed)";
-    Err(Failure::new(FailKind::NotExecuted, "connection_lost", message).hint("retry the command"))
+    // Only a node that has caught up can say that an id is unused.
+    claims.compare(&node.catch_up().await?).await
 }
 
 impl<'a> Claims<'a> {

@@ -39,7 +39,7 @@ pub fn check(dir: &Path) -> Result<(), Failure> {
 
 /// The space that a backup in `dir` must leave free, because it shares a file system with this machine's nodes.
 pub async fn reserve_bytes(context: &Context, dir: &Path) -> Result<u64, Failure> {
-    let node = context.node.maintenance().await?;
+    let node = context.node.storage().await?;
     let device = resolve(dir).ancestors().find_map(|dir| dir.metadata().ok()).map(|metadata| metadata.dev());
     // After a reboot, all nodes of a machine start at once.
     let nodes = context.node_sockets.len() as u64;

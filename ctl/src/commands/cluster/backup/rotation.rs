@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use raftbank_api::BackupEvent;
 use raftbank_backup::{Backup, CHUNK_BYTES, Error, Increment, Surplus, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::Hash;
@@ -98,7 +99,7 @@ impl Rotation {
                     "warning: beginning a new full backup, because the last backup cannot be continued: {why}"
                 ));
                 // Raises the alert, because the daily verification will only see the new backup.
-                let _ = node.record_verification(false).await;
+                let _ = node.record_backup(BackupEvent::Verified { passed: false }).await;
                 keep_as_evidence(dir, &why);
             }
         }
@@ -123,7 +124,7 @@ impl Rotation {
             return Ok(Some(Reason::Fault(format!("{name} lacks the increment that was written last"))));
         }
         let began_ms = backup.increments()[0].manifest.created_ms;
-        let verification = node.backup_verification().await.ok().flatten();
+        let verification = node.storage().await.ok().and_then(|storage| storage.backup_verification);
         // The failure may concern another directory, or have been repaired.
         if verification.is_some_and(|last| last.passed == Some(false) && last.time_ms >= began_ms) {
             let mut progress = progress("blocks");
@@ -178,7 +179,7 @@ impl Rotation {
         let pruned = raftbank_backup::prune(dir, &surplus, |reached| progress(reached, height));
         if pruned.as_ref().is_err_and(Error::is_damage) {
             // The next run then begins a new backup.
-            let _ = node.record_verification(false).await;
+            let _ = node.record_backup(BackupEvent::Verified { passed: false }).await;
         }
         Ok(pruned?)
     }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use raftbank_api::{ApiError, FailKind, codes};
+use raftbank_api::{ApiError, BackupEvent, FailKind, codes};
 use raftbank_backup::{Error, Increment, Tip, Writer};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Hash, merkle};
@@ -42,7 +42,7 @@ pub async fn run(context: &Context, dir: &Path, local: bool, rotation: &Rotation
     rotation.save_last_written(&increment);
     if local {
         note(&format!("warning: no quorum has confirmed this backup, so payments after block {height} may be missing"));
-    } else if let Err(error) = node.record_backup(height).await {
+    } else if let Err(error) = node.record_backup(BackupEvent::Taken { height }).await {
         note(&format!("warning: the backup is complete, but doctor and the metrics will not know: {}", error.message));
     }
     let pruned = rotation.prune(node, dir, height).await.map_err(|mut failure| {
@@ -122,7 +122,7 @@ async fn copy(node: &NodeClient, writer: &mut Writer, first: u64, last: u64) -> 
     let bar = progress_bar("blocks");
     bar.set_length(last + 1 - first);
     let is_on_chain = async |tip: Option<Tip>| match tip {
-        Some(tip) => node.block(tip.height).await.map(|block| block.hash() == tip.hash),
+        Some(tip) => node.local().block(tip.height).await.map(|block| block.hash() == tip.hash),
         None => Ok(true),
     };
     writer.resume(Some(last), |height| bar.set_position(height + 1 - first))?;
@@ -145,7 +145,7 @@ async fn copy(node: &NodeClient, writer: &mut Writer, first: u64, last: u64) -> 
         FailKind::Corruption | FailKind::Usage => Failure::from(error),
         _ => Failure::from(error).hint("earlier backups are intact; run this again to resume"),
     };
-    let mut blocks = node.blocks(next, Some(last.into())).await.map_err(interrupted)?;
+    let mut blocks = node.local().blocks(next, Some(last.into())).await.map_err(interrupted)?;
     while let Some(block) = blocks.next().await.map_err(interrupted)? {
         writer.push(&block)?;
         bar.set_position(block.header.height + 1 - first);
@@ -189,7 +189,7 @@ async fn signed(
     let head = &checkpoint.head;
     let tip = writer.tip().expect("the blocks are written");
     if head.size == tip.height + 1 {
-        let proof = node.inclusion(tip.height, head.size).await?;
+        let proof = node.local().inclusion(tip.height, head.size).await?;
         if merkle::root_by_inclusion(merkle::leaf_hash(&tip.hash.0), tip.height, head.size, &proof) != Ok(head.root) {
             return Err(Error::Diverged("the node's blocks are not those that the quorum has signed".to_owned()).into());
         }
@@ -201,7 +201,7 @@ async fn signed(
 /// A refound or a restore gives the cluster a new id; changes of the voters under an earlier id are skipped.
 async fn all_keys(node: &NodeClient, writer: &Writer) -> Result<Keys, Failure> {
     let mut keys = writer.first_keys()?;
-    for proof in node.voters(progress("blocks")).await? {
+    for proof in node.local().voters(progress("blocks")).await? {
         let followed = VotersProof::parse(&proof).and_then(|proof| {
             if proof.log.checkpoint.head.cluster_id == keys.cluster_id() { keys.follow(proof) } else { Ok(()) }
         });

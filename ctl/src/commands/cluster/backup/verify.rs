@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use raftbank_api::BackupEvent;
 use raftbank_backup::{Backup, Error, Survey};
 use raftbank_client::{ApiError, NodeClient, signer, when};
 use raftbank_proofs::Keys;
@@ -67,7 +68,7 @@ async fn record_if_own_cluster(node: &NodeClient, checked: &Checked) -> Result<b
         Ok((backup, _)) if backup.last().manifest.cluster.0 != node.status().await?.cluster_id => return Ok(false),
         // Before the first backup, an empty directory is no loss.
         Err(Error::Refused { .. }) if node.storage().await?.last_backup.is_none() => {}
-        _ => node.record_verification(checked.is_ok()).await?,
+        _ => node.record_backup(BackupEvent::Verified { passed: checked.is_ok() }).await?,
     }
     Ok(true)
 }

@@ -1,6 +1,7 @@
 //! The diagnosis of a differing block.
 #![allow(clippy::unwrap_used)]
 
+use raftbank_api::{Command, IndexQuery, NodeRequest, Query};
 use raftbank_ledger::{
     Account, Amount, Engine, Genesis, GenesisAccount, Header, MemberKey, NodeName, Operation, Request, RequestId,
     State, pow,
@@ -69,18 +70,22 @@ fn names_the_account_that_was_corrupted_in_memory() {
 
 #[tokio::test]
 async fn blocks_of_a_node_resume_after_it_has_dropped_the_stream() {
-    use raftbank_api::{ApiError, NodeReply, NodeRequest, When};
+    use raftbank_api::{ApiError, NodeReply, When};
     use raftbank_wire::server::{Incoming, ServerConfig, bind, spawn};
 
     let chain = [genesis(), next(&State::new(&genesis()).unwrap().0, 5)];
     let dir = tempfile::tempdir().unwrap();
     let socket = dir.path().join("node");
     let (sender, mut requests) = tokio::sync::mpsc::channel(1);
-    let _server = spawn(bind(&socket).await.unwrap(), ServerConfig::new("bank/1"), sender);
+    let _server = spawn::<NodeRequest>(bind(&socket).await.unwrap(), ServerConfig::new("bank/1"), sender);
     let served = chain.clone();
     tokio::spawn(async move {
         while let Some(Incoming { request, responder, .. }) = requests.recv().await {
-            let NodeRequest::Blocks { from: When::Height(from), .. } = request else { panic!("{request:?}") };
+            let Command::Read(Query::Index(IndexQuery::Blocks { from: When::Height(from), .. }), _) =
+                request.command.clone()
+            else {
+                panic!("{request:?}")
+            };
             responder.send(&NodeReply::Block { bytes: served[from as usize].encode() });
             responder.finish(&ApiError::new(FailKind::NotExecuted, "unreachable", "").into());
         }

@@ -1,7 +1,6 @@
 //! The age of the last backup that was taken through this node, and of its last verification.
 
-use raftbank_api::{BackupVerification, Finding, MaintenanceReply};
-use raftbank_client::NodeClient;
+use raftbank_api::{BackupVerification, Finding};
 
 use super::view::HostView;
 use crate::output::maintenance::{age, last_backup};
@@ -13,16 +12,8 @@ const VERIFICATION_CHECK: &str = "data.backup_verified";
 /// The daily verification may be missed twice. The alerts use the same figure.
 const VERIFICATION_AGE_MAX_MS: u64 = 72 * 3_600_000;
 
-/// Asks the node for the schedule of its backups. An older node does not know it.
-pub async fn schedule(view: &HostView) -> MaintenanceReply {
-    if !matches!(view.storage, Some(Ok(_))) {
-        return MaintenanceReply::default();
-    }
-    NodeClient::new(&view.paths.socket, view.limit).maintenance().await.unwrap_or_default()
-}
-
 /// One node's backups serve the whole cluster, so having none here is only a note.
-pub fn check(view: &HostView, schedule: &MaintenanceReply, now_ms: u64) -> Option<Finding> {
+pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     let storage = view.storage.as_ref()?.as_ref().ok()?;
     let message = last_backup(storage, now_ms);
     Some(match storage.last_backup {
@@ -30,7 +21,7 @@ pub fn check(view: &HostView, schedule: &MaintenanceReply, now_ms: u64) -> Optio
             CHECK,
             "no backup was taken through this node yet; raftbank-backup.timer takes them regularly, if it is enabled",
         ),
-        Some(last) if now_ms.saturating_sub(last.finished_ms) > schedule.backup_age_max_ms() => Finding::warning(
+        Some(last) if now_ms.saturating_sub(last.finished_ms) > storage.backup_age_max_ms() => Finding::warning(
             CHECK,
             format!("the backup is overdue: the last one {message}"),
             "see why with `journalctl -u raftbank-backup`, or take one now with `systemctl start raftbank-backup`",
@@ -40,11 +31,10 @@ pub fn check(view: &HostView, schedule: &MaintenanceReply, now_ms: u64) -> Optio
 }
 
 /// Returns `None` on a node that no longer takes or verifies backups.
-pub async fn check_verification(view: &HostView, now_ms: u64) -> Option<Finding> {
-    let last_backup = view.storage.as_ref()?.as_ref().ok()?.last_backup;
-    let takes_backups = last_backup.is_some_and(|last| now_ms.saturating_sub(last.finished_ms) <= AGE_MAX_MS);
-    let last = NodeClient::new(&view.paths.socket, view.limit).backup_verification().await.ok()??;
-    verification(last, takes_backups, now_ms)
+pub fn check_verification(view: &HostView, now_ms: u64) -> Option<Finding> {
+    let storage = view.storage.as_ref()?.as_ref().ok()?;
+    let takes_backups = storage.last_backup.is_some_and(|last| now_ms.saturating_sub(last.finished_ms) <= AGE_MAX_MS);
+    verification(storage.backup_verification?, takes_backups, now_ms)
 }
 
 fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> Option<Finding> {

@@ -76,7 +76,7 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
 
 /// Runs all checks, and returns their findings in display order.
 pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
-    let (installation, (config, cluster_id), data_dir, mut disk, syncs, clock, relay, units, tokens, verification) = tokio::join!(
+    let (installation, (config, cluster_id), data_dir, mut disk, syncs, clock, relay, units, tokens) = tokio::join!(
         check_files(&view, "config.install", config::installation),
         config::check(&view),
         check_files(&view, "data.folder", data_dir::check),
@@ -86,7 +86,6 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
         relay::check(&view),
         units::check(&view),
         tokens::check(&view),
-        backup::check_verification(&view, now_ms()),
     );
     disk.extend(syncs);
     let mut cluster = cluster::check(&view, cluster_id.as_deref());
@@ -101,8 +100,8 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     }
     // The node runs on this machine, so it has the same clock.
     let scrub = Vec::from_iter(scrub::check(&view, now_ms()));
-    let schedule = backup::schedule(&view).await;
-    let backup: Vec<_> = backup::check(&view, &schedule, now_ms()).into_iter().chain(verification).collect();
+    let verification = backup::check_verification(&view, now_ms());
+    let backup: Vec<_> = backup::check(&view, now_ms()).into_iter().chain(verification).collect();
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
     // On a machine that was never set up, all other findings follow from that.
     let is_blank = view.why.as_ref().is_some_and(|why| why.code == codes::NOT_CONFIGURED);

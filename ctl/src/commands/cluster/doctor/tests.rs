@@ -17,8 +17,7 @@ use crate::local::diagnosis::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
 use crate::local::paths::NodePaths;
 use crate::local::users::CurrentUser;
-use crate::output::maintenance;
-use crate::output::{Format, Out};
+use crate::output::{Format, Out, maintenance};
 
 fn view(dir: &Path) -> HostView {
     let node = NodeFile { data_dir: Some(dir.join("data")), key: dir.join("key"), ..NodeFile::default() };
@@ -231,7 +230,7 @@ fn backup_is_overdue_after_26_hours() {
     let check = |age_ms: Option<u64>| {
         let last_backup = age_ms.map(|age_ms| LastBackup { finished_ms: NOW_MS - age_ms, height: 7 });
         let storage = Some(Ok(StorageReply { last_backup, ..StorageReply::default() }));
-        backup::check(&HostView { storage, ..view(Path::new("/nowhere")) }, &Default::default(), NOW_MS).unwrap()
+        backup::check(&HostView { storage, ..view(Path::new("/nowhere")) }, NOW_MS).unwrap()
     };
     let levels = [None, Some(26 * 3_600_000), Some(26 * 3_600_000 + 1)].map(|age_ms| check(age_ms).level);
     assert_eq!(levels, [Level::Note, Level::Ok, Level::Warning]);

@@ -44,7 +44,7 @@ async fn unfinished_revocations(gateway: &GatewayTokens, node: &NodeClient) -> O
     if gateway.revoked_here.is_empty() {
         return None;
     }
-    let settings = match node.settings().await {
+    let settings = match node.local().settings().await {
         Ok(settings) => settings.rows,
         Err(error) => return Some(Finding::note(REVOCATIONS, format!("cannot read the cluster's tokens: {error}"))),
     };

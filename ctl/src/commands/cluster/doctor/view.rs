@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use raftbank_api::relay_list::RelayList;
-use raftbank_api::{Diagnosis, Finding, NodeReply, NodeRequest, RelayDiagnosis, StorageReply, codes};
+use raftbank_api::{Diagnosis, Finding, NodeReply, RelayDiagnosis, RelayListRequest, StorageReply, codes};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
 use raftbank_frontend::availability::Verdict;
 
@@ -82,7 +82,7 @@ impl HostView {
         let node = NodeClient::new(&view.paths.socket, total / 2);
         let relay = RelayClient::new(&view.relay_socket, total / 2);
         let (diagnosis, storage, relay_diagnosis, relays) =
-            tokio::join!(node.diagnose(), node.storage(), relay.diagnose(), node.ask(NodeRequest::Relays));
+            tokio::join!(node.diagnose(), node.storage(), relay.diagnose(), node.ask(RelayListRequest::Get));
         if let Ok(NodeReply::Relays(relays)) = relays {
             view.relay_list = Some(relays.list).filter(|list| list.version > 0);
         }

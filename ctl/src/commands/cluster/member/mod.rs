@@ -4,7 +4,6 @@ mod replace;
 
 use clap::{Args, Subcommand};
 use raftbank_client::bodies::MembersBody;
-use raftbank_frontend::members::leader_report;
 use raftbank_ledger::{MemberChange, MemberKey, NodeName};
 use serde_json::json;
 use tokio::time::Instant;
@@ -189,8 +188,9 @@ fn done(context: &Context, text: &str) {
 }
 
 async fn list(context: &mut Context) -> Result<(), Failure> {
-    let read = async { Ok::<_, Failure>((context.node.status().await?, leader_report(&context.node).await?)) };
-    let (context, (status, report)) = context.look_up(read).await?;
+    let context = context.caught_up_if_possible().await?;
+    let status = context.node.status().await?;
+    let report = status.consensus.report.clone();
     let body = MembersBody::from(&status);
     let mut object = json!(body);
     // CSV keeps its released columns.

@@ -6,13 +6,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_api::causes;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_list::SPLIT;
-use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
+use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, causes, codes};
 use raftbank_client::bodies::{FindingBody, StatusBody, StorageBody};
 use raftbank_frontend::availability::{Availability, Verdict};
-use raftbank_frontend::members::{self, Member, NodeView};
+use raftbank_frontend::members::{self, Member};
 use raftbank_frontend::words::counted;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
@@ -83,15 +82,15 @@ impl Report {
             survey = confirm(survey, context).await?;
         }
         for (node, client) in survey.nodes.iter_mut().zip(&survey.clients) {
-            survey.verdict.clarify(&node.status.node, &mut node.status.findings);
-            dev_advice::adapt(&mut node.status.findings, &client.socket().await);
+            survey.verdict.clarify(&node.node, &mut node.findings);
+            dev_advice::adapt(&mut node.findings, &client.socket().await);
         }
         let storage = survey.clients[0].within(context.timeout.min(STORAGE_WAIT)).storage().await.ok();
         Ok(Self { survey, storage })
     }
 
     fn passes_check(&self) -> bool {
-        let mut findings = self.survey.nodes.iter().flat_map(|node| &node.status.findings);
+        let mut findings = self.survey.nodes.iter().flat_map(|node| &node.findings);
         let is_split = findings.any(|finding| finding.check == SPLIT);
         self.survey.verdict.availability == Availability::Available && !is_split
     }
@@ -99,7 +98,7 @@ impl Report {
     fn print(&self, out: Out) {
         let Survey { nodes, verdict, .. } = &self.survey;
         let node = &nodes[0];
-        let mut object = as_json(&node.status, self.storage.as_ref());
+        let mut object = as_json(&node, self.storage.as_ref());
         // CSV has a row for each member of `members`, and no place for these.
         if out.is_json() {
             object["availability"] = json!(verdict.availability.word().to_lowercase());
@@ -108,10 +107,8 @@ impl Report {
             for list in ["members", "nodes"] {
                 add_health(&mut object[list], members::newest_report(nodes));
             }
-            if let Some(engine) = &node.engine {
-                object["engine"] = json!(engine);
-                object["vote"] = json!(node.vote);
-            }
+            object["engine"] = json!(node.consensus.engine);
+            object["vote"] = json!(node.consensus.vote);
         }
         out.result(object, || self.text(out));
     }
@@ -152,7 +149,7 @@ async fn confirm(survey: Survey, context: &Context) -> Result<Survey, Failure> {
     if node.has_quorum().await {
         return Ok(survey);
     }
-    let newest_term = |survey: &Survey| survey.nodes.iter().map(|node| node.status.term).max();
+    let newest_term = |survey: &Survey| survey.nodes.iter().map(|node| node.term).max();
     let mut again = take_survey(context).await?;
     // A leader that was elected meanwhile has just had a quorum.
     if again.verdict.availability == Availability::Available && newest_term(&again) <= newest_term(&survey) {
@@ -182,15 +179,15 @@ async fn take_survey(context: &Context) -> Result<Survey, Failure> {
 }
 
 /// The role is under `state`, because scripts search the whole output for `"role":"leader"` to learn their node's own.
-fn member_json(member: &Member, nodes: &[NodeView]) -> Value {
+fn member_json(member: &Member, nodes: &[StatusReply]) -> Value {
     let mut row = json!({
         "id": member.id, "state": member.role, "term": member.term, "height": member.height,
         "head": member.head.map(hex::encode),
         "via": member.via.as_ref().map(|via| &via.node),
         "age_ms": member.via.as_ref().and_then(|via| via.age_ms),
     });
-    if let Some(own) = nodes.iter().find(|node| node.status.node == member.id) {
-        row["findings"] = json!(own.status.findings.iter().map(FindingBody::from).collect::<Vec<_>>());
+    if let Some(own) = nodes.iter().find(|node| node.node == member.id) {
+        row["findings"] = json!(own.findings.iter().map(FindingBody::from).collect::<Vec<_>>());
     }
     row
 }
@@ -236,13 +233,13 @@ fn verdict_text(verdict: &Verdict, out: Out) -> String {
     wrapped(format!("{word} {}", verdict.explanation), 0)
 }
 
-fn findings_text(nodes: &[NodeView], repeats: Repeats, out: Out) -> String {
+fn findings_text(nodes: &[StatusReply], repeats: Repeats, out: Out) -> String {
     let mut lines = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
-        let findings = node.status.findings.iter().filter(|finding| at == 0 || is_news(finding, &nodes[..at], repeats));
+        let findings = node.findings.iter().filter(|finding| at == 0 || is_news(finding, &nodes[..at], repeats));
         for (place, finding) in findings.enumerate() {
             if place == 0 {
-                lines.push(format!("As seen from {}:", node.status.node));
+                lines.push(format!("As seen from {}:", node.node));
             }
             lines.push(wrapped(format!("{}  {}", out.level(finding.level), finding.message), LABEL_WIDTH));
             lines.extend(finding.remedy.as_ref().map(|remedy| remedy_text(remedy)));
@@ -258,9 +255,9 @@ fn remedy_text(remedy: &str) -> String {
 }
 
 /// Whether a further node's finding is worth its lines. All nodes give the same warnings about the cluster and its relays.
-fn is_news(finding: &Finding, earlier: &[NodeView], repeats: Repeats) -> bool {
+fn is_news(finding: &Finding, earlier: &[StatusReply], repeats: Repeats) -> bool {
     let is_shared = finding.check.starts_with("cluster.") || finding.check.starts_with("relay.");
-    let is_shown = earlier.iter().flat_map(|node| &node.status.findings).any(|shown| shown.check == finding.check);
+    let is_shown = earlier.iter().flat_map(|node| &node.findings).any(|shown| shown.check == finding.check);
     match finding.level {
         Level::Problem if repeats == Repeats::Shown => true,
         Level::Problem | Level::Warning => !(is_shared && is_shown),
@@ -268,18 +265,16 @@ fn is_news(finding: &Finding, earlier: &[NodeView], repeats: Repeats) -> bool {
     }
 }
 
-fn details(node: &NodeView, members: &[Member], storage: Option<&StorageReply>, out: Out) -> String {
-    let status = &node.status;
+fn details(node: &StatusReply, members: &[Member], storage: Option<&StorageReply>, out: Out) -> String {
+    let status = &node;
     let leader = status.leader.clone().unwrap_or_else(|| out.red("none"));
     let mut lines = vec![
         format!("node     {} ({})", out.bold(&status.node), status.role.as_str()),
         format!("leader   {leader}, term {}{}", status.term, other_leader(status, members)),
     ];
-    if let Some(engine) = &node.engine {
-        let vote = node.vote.as_ref().map_or_else(|| "none".to_owned(), |member| format!("for {member}"));
-        lines.push(format!("vote     {vote} in term {}", status.term));
-        lines.push(format!("engine   {engine}"));
-    }
+    let vote = node.consensus.vote.as_ref().map_or_else(|| "none".to_owned(), |member| format!("for {member}"));
+    lines.push(format!("vote     {vote} in term {}", status.term));
+    lines.push(format!("engine   {}", node.consensus.engine));
     lines.extend([
         format!("head     height {}, {}", status.height, hex::encode(status.head)),
         format!("cluster  {}", hex::encode(status.cluster_id)),

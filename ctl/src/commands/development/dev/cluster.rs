@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use raftbank_api::StatusReply;
 use raftbank_client::NodeClient;
-use raftbank_frontend::members::NodeView;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
@@ -137,13 +137,13 @@ impl Cluster {
 
     /// Waits until a linearizable read succeeds, then briefly for the remaining nodes to accept connections. Returns
     /// the view of the node that served the read.
-    pub async fn wait_until_ready(&self) -> NodeView {
+    pub async fn wait_until_ready(&self) -> StatusReply {
         let nodes = &self.layout().nodes;
         let client = |node: &String| NodeClient::new(self.layout().socket(node), Duration::from_secs(1));
         let view = 'leader: loop {
             for node in nodes.iter().map(client) {
                 if node.accounts(false).await.is_ok()
-                    && let Ok(view) = NodeView::read(&node, false).await
+                    && let Ok(view) = node.status().await
                 {
                     break 'leader view;
                 }

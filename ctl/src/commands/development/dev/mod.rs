@@ -109,10 +109,8 @@ async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
 /// Waits until the nodes and the gateway serve the ledger, and then tells the user how to reach them.
 async fn announce_when_ready(cluster: &Cluster, socket_flag: &str, has_own_token: bool) -> Result<(), Failure> {
     let node = cluster.wait_until_ready().await;
-    cluster.wait_for_gateway(&node.status.cluster_id).await?;
-    if let Some(engine) = &node.engine {
-        note(&format!("consensus engine: {engine}"));
-    }
+    cluster.wait_for_gateway(&node.cluster_id).await?;
+    note(&format!("consensus engine: {}", node.consensus.engine));
     line("ready");
     note(&format!("try: bankctl {socket_flag}status"));
     if let Some(http) = cluster.http() {

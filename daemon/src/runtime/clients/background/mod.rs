@@ -63,6 +63,26 @@ impl ClientSink<'_> {
     }
 }
 
+/// A sink that sends nothing, and counts as closed from its deadline on.
+pub struct Impatient<'a> {
+    pub caller: &'a ClientSink<'a>,
+    pub deadline: std::time::Instant,
+}
+
+impl Sink for Impatient<'_> {
+    fn send(&self, _: &NodeReply) {
+        self.caller.step();
+    }
+
+    fn send_blocking(&self, _: &NodeReply) -> bool {
+        !self.is_closed()
+    }
+
+    fn is_closed(&self) -> bool {
+        self.caller.is_closed() || std::time::Instant::now() >= self.deadline
+    }
+}
+
 impl Caller {
     fn new(responder: Responder<NodeReply>) -> Self {
         Self { responder, progress: Mutex::new((0, 1, Instant::now())) }

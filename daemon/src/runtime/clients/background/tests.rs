@@ -1,4 +1,4 @@
-use raftbank_api::NodeRequest;
+use raftbank_api::{Consistency, IndexQuery, NodeRequest};
 use raftbank_wire::client::Connection;
 use raftbank_wire::server::{self, Incoming, ServerConfig};
 use rustix::process::getpriority_process;
@@ -17,7 +17,7 @@ async fn slow_work_is_paced_and_keeps_the_priority_of_the_event_loop() {
     let (requests, mut incoming) = mpsc::channel::<Incoming<NodeRequest>>(1);
     let _server = server::spawn(bound, ServerConfig::new("test"), requests);
     let client = Connection::<NodeRequest>::connect(&path, TIMEOUT).await.expect("it listens");
-    let _replies = client.stream(&NodeRequest::Voters).await;
+    let _replies = client.stream(&NodeRequest::read(IndexQuery::Voters, Consistency::Local)).await;
     let responder = incoming.recv().await.expect("a request").responder;
 
     let (sender, seen) = oneshot::channel();

@@ -5,6 +5,7 @@ mod freeze;
 mod open;
 mod statement;
 
+use raftbank_client::Consistency;
 use std::sync::Arc;
 
 use axum::Router;
@@ -87,7 +88,7 @@ pub async fn totals(visitor: &Visitor, query: AccountQuery, page: &AccountPage) 
     } else {
         let query = AccountQuery { patterns: visitor.caller.token.rights.patterns(), ..query };
         let _turn = visitor.caller.short_read().await?;
-        totals = visitor.caller.client().account_totals(query, page.height).await?;
+        totals = visitor.caller.client().reading(Consistency::AtLeast(page.height)).account_totals(query).await?;
     }
     Ok(html! { dl.figures #total { @for total in totals.rows() { div {
         dt { "Total of " (count(total.accounts, "account")) }

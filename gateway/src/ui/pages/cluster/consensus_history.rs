@@ -2,10 +2,11 @@
 //!
 //! It begins when the Cluster page is opened, and misses whatever comes and goes between two polls.
 
+use raftbank_client::api::StatusReply;
+use raftbank_client::api::consensus::ConsensusView;
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::api::consensus::LogRecord;
-use raftbank_frontend::members::NodeView;
 
 const ELECTIONS_MAX: usize = 5;
 
@@ -29,8 +30,9 @@ pub struct Election {
 
 impl History {
     /// Adds the responses of one poll.
-    pub fn observe<'a>(&mut self, nodes: impl Iterator<Item = &'a NodeView>, now_ms: u64) {
-        for NodeView { status, vote, log, .. } in nodes {
+    pub fn observe<'a>(&mut self, nodes: impl Iterator<Item = &'a StatusReply>, now_ms: u64) {
+        for status in nodes {
+            let ConsensusView { vote, log, .. } = &status.consensus;
             if let Some(leader) = &status.leader {
                 let seen_ms = self.has_polled.then_some(now_ms);
                 let new = || Election { leader: leader.clone(), seen_ms, voters: BTreeSet::new() };

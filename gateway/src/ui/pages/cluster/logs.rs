@@ -17,7 +17,7 @@ const COLOURS: u64 = 6;
 
 /// A row for each log index, newest first, and a column for each node that has responded.
 pub fn table(snapshot: &Snapshot) -> Markup {
-    let log_of = |name: &str| snapshot.node(name).and_then(|(_index, node)| node.log.as_deref());
+    let log_of = |name: &str| snapshot.node(name).and_then(|(_index, node)| node.consensus.log.as_deref());
     let names = snapshot.members.iter().map(|member| member.id.as_str());
     let logs: Vec<_> = names.clone().filter_map(|name| Some((name, log_of(name)?))).collect();
     let missing: Vec<_> = names.filter(|name| log_of(name).is_none()).collect();

@@ -112,7 +112,7 @@ fn findings(app: &App, snapshot: &Snapshot) -> Markup {
 fn members(app: &App, visitor: &Visitor, snapshot: &Snapshot) -> Markup {
     let has_controls = fault_controls::is_available(app, visitor);
     let sees_all = visitor.caller.token.rights.sees_all();
-    let engine = snapshot.nodes.iter().find_map(|(_, node)| node.engine.as_deref());
+    let engine = snapshot.nodes.iter().map(|(_, node)| node.consensus.engine.as_str()).next();
     let known = |number: Option<u64>| html! { @if let Some(number) = number { (number) } @else { "–" } };
     html! {
         section.card {

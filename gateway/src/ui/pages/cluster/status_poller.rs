@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use raftbank_client::Events;
-use raftbank_client::api::{Finding, Interest, NodeRole, WatchEvent};
+use raftbank_client::api::{Finding, Interest, NodeRole, StatusReply, WatchEvent};
 use raftbank_frontend::availability::Verdict;
 use raftbank_frontend::faults::Faults;
-use raftbank_frontend::members::{self, Member, NodeView};
+use raftbank_frontend::members::{self, Member};
 use raftbank_os::time::now_ms;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -41,7 +41,7 @@ pub struct Snapshot {
     /// The members of the newest configuration.
     pub members: Vec<Member>,
     /// The nodes that have responded, each with its index in `app.nodes`.
-    pub nodes: Vec<(usize, NodeView)>,
+    pub nodes: Vec<(usize, StatusReply)>,
     /// What has changed between the polls.
     pub history: History,
     /// Each relay's address, with the nodes connected to it.
@@ -56,14 +56,14 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// What a member has said itself, and its index in `app.nodes`.
-    pub fn node(&self, name: &str) -> Option<&(usize, NodeView)> {
-        self.nodes.iter().find(|(_, node)| node.status.node == name)
+    pub fn node(&self, name: &str) -> Option<&(usize, StatusReply)> {
+        self.nodes.iter().find(|(_, node)| node.node == name)
     }
 
     /// The index in `app.nodes` of the leader of the newest term, and its height.
     fn leader(&self) -> Option<(usize, u64)> {
-        let leaders = self.nodes.iter().filter(|(_, node)| node.status.role == NodeRole::Leader);
-        leaders.max_by_key(|(_, node)| node.status.term).map(|(at, node)| (*at, node.status.height))
+        let leaders = self.nodes.iter().filter(|(_, node)| node.role == NodeRole::Leader);
+        leaders.max_by_key(|(_, node)| node.term).map(|(at, node)| (*at, node.height))
     }
 }
 
@@ -149,15 +149,15 @@ impl StatusPoller {
 /// Queries all nodes and a relay concurrently, and merges their views into one.
 async fn poll(app: &App) -> Snapshot {
     let began = Some(Instant::now());
-    let is_ours = |node: &NodeView| app.client.cluster().is_none_or(|cluster| cluster == node.status.cluster_id);
-    let read = app.nodes.iter().map(|(_, node)| timeout(POLL_TIMEOUT, NodeView::read(node, true)));
+    let is_ours = |node: &StatusReply| app.client.cluster().is_none_or(|cluster| cluster == node.cluster_id);
+    let read = app.nodes.iter().map(|(_, node)| timeout(POLL_TIMEOUT, node.status_with_log()));
     let (responses, faults) = tokio::join!(join_all(read), Faults::read(&app.relays, POLL_TIMEOUT));
     let responses = responses.into_iter().enumerate().filter_map(|(at, node)| Some((at, node.ok()?.ok()?)));
     let responses: Vec<_> = responses.filter(|(_, node)| is_ours(node)).collect();
     let (verdict, stopped) = app.verdict(&responses).await;
     let mut nodes: Vec<_> = responses.iter().map(|(_, node)| node.clone()).collect();
     let mut relays = BTreeMap::<String, Vec<String>>::new();
-    for NodeView { status, .. } in &mut nodes {
+    for status in &mut nodes {
         verdict.clarify(&status.node, &mut status.findings);
         for relay in &status.relays {
             let connected = relays.entry(relay.address.clone()).or_default();
@@ -168,7 +168,7 @@ async fn poll(app: &App) -> Snapshot {
     }
     Snapshot {
         members: members::merge(&nodes),
-        findings: members::newest(&nodes).map(|node| node.status.findings.clone()).unwrap_or_default(),
+        findings: members::newest(&nodes).map(|node| node.findings.clone()).unwrap_or_default(),
         nodes: responses,
         verdict,
         began,

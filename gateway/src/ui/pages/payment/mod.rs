@@ -19,9 +19,8 @@ use serde::Deserialize;
 
 use self::movements::Movements;
 use self::timeline::timeline;
-use super::holds;
 use super::month_end::totals;
-use super::refund;
+use super::{holds, refund};
 use crate::api::lookup;
 use crate::api::lookup::visible_lines;
 use crate::app::App;
@@ -55,7 +54,7 @@ async fn payment(
 ) -> Result<Markup, Problem> {
     let id = id.trim();
     let freshness = app.try_catch_up().await;
-    let payment = quorum::look_up(&freshness, lookup::payment(&visitor.caller, id, Some(&freshness))).await?;
+    let payment = quorum::look_up(freshness, lookup::payment(&visitor.caller, id, Some(freshness))).await?;
     let page = PaymentPage::new(&visitor, &payment, id, freshness.is_stale())?;
     Ok(page_with_own_heading(&visitor, "/payments", &page.title(), &page.body(&app)))
 }

@@ -37,7 +37,7 @@ impl FormId {
         let mut id = first.clone();
         let mut declined = None;
         for _ in 0..ATTEMPTS_MAX {
-            let found = match visitor.caller.client().local_entry(&id).await {
+            let found = match visitor.caller.client().local().look_up_entry(&id).await {
                 Ok(found) if has_access(&visitor.caller, &id, &found).await? => found,
                 Err(error) if error.code != codes::UNKNOWN_REQUEST => return Err(error.into()),
                 // The visitor must not learn the outcome of a foreign request. Submitting the form gets `id_reused`.

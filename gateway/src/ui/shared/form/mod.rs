@@ -17,7 +17,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::api::codes;
+use raftbank_client::api::{Consistency, codes};
 use raftbank_client::ledger::RequestId;
 use raftbank_client::request_id;
 
@@ -27,11 +27,10 @@ pub use self::input::{Input, REVIEWED, SEEN};
 pub use self::outcome::confirmation;
 pub use self::review::Review;
 use super::document::refresh;
-use super::error_page;
 use super::field::Mistake;
 use super::layout::{guard, hidden, page, url, with_pair};
-use super::quorum;
 use super::session::{DONE, LoggedIn, REPEATED, Submitted, Visitor, is_from_another_site};
+use super::{error_page, quorum};
 use crate::api::write::{Done, Write};
 use crate::app::App;
 use crate::problem::Problem;
@@ -155,7 +154,7 @@ async fn submit<A: Action>(
     let was_in_doubt = outcome::take_doubt(&mut visitor, &input).is_some();
     input.set(SENT, "");
     let sent = match input.get(outcome::DISMISS) {
-        "" => send::<A>(&app, &visitor, &mut input).await,
+        "" => send::<A>(&app, &mut visitor, &mut input).await,
         _ => Ok(A::origin(&input).1),
     };
     let shown = match sent {
@@ -175,9 +174,9 @@ async fn submit<A: Action>(
 }
 
 /// Sends the request, and returns the page to go to.
-async fn send<A: Action>(app: &App, visitor: &Visitor, input: &mut Input) -> Result<String, Mistake> {
+async fn send<A: Action>(app: &App, visitor: &mut Visitor, input: &mut Input) -> Result<String, Mistake> {
     let id = request_id(&input.id)?;
-    quorum::catch_up(app).await?;
+    visitor.caller.consistency = quorum::catch_up(app).await?;
     let action = A::load(visitor, input).await?;
     // In this order, because a form that is sent twice has itself changed what it is about.
     if FormId::resolve(visitor, &id).await?.done.is_none() {
@@ -195,6 +194,7 @@ async fn send<A: Action>(app: &App, visitor: &Visitor, input: &mut Input) -> Res
 async fn show<A: Action>(app: &App, visitor: &mut Visitor, input: &mut Input, step: Step) -> Result<Response, Problem> {
     let first = request_id(&input.id)?;
     let quorum = quorum::catch_up(app).await;
+    visitor.caller.consistency = quorum.as_ref().map_or(Consistency::Local, |confirmed| *confirmed);
     let is_reused = input.mistake.as_ref().is_some_and(|mistake| mistake.problem.code == codes::ID_REUSED);
     let resolved = FormId::resolve(visitor, &first).await;
     if !input.get(SENT).is_empty() {

@@ -173,7 +173,7 @@ impl JournalStream {
     async fn check_unused_prefixes(&self) -> Result<(), ApiError> {
         for prefix in &self.survey.unused_prefixes {
             let query = AccountQuery { patterns: prefix.patterns(), ..AccountQuery::default() };
-            if self.node.account_totals(query, 0).await?.rows().is_empty() {
+            if self.node.account_totals(query).await?.rows().is_empty() {
                 let or_star = if prefix.is_whole_word() { format!(", or write '{prefix}*'") } else { String::new() };
                 let message =
                     format!("no account is under the prefix {prefix} of an account type; correct it{or_star}");

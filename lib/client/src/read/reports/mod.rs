@@ -9,15 +9,14 @@ mod postings;
 mod statement;
 
 use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, StatementStart};
-use raftbank_ledger::{Account, Asset};
+use raftbank_ledger::Account;
 pub use raftbank_query::payments_of;
 use raftbank_query::{Posting, Report};
 
 pub use self::payments::{AccountStream, PaymentFilter, PaymentStream, RequestStream, SpanAccount};
 pub use self::postings::PostingStream;
 pub use self::statement::{AccountSummary, ChartPoint, StatementHeader, StatementPage};
-use crate::input::names::usage_error;
-use crate::{NodeClient, Payment, Span};
+use crate::{NodeClient, Span};
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
@@ -43,12 +42,10 @@ impl NodeClient {
     }
 
     /// A page of an account's history in chain order: the requests after this height and index, with at least `rows`
-    /// postings if there are as many. Also returns the cursor of the next page, if there is one. The node knows the
-    /// asset, so `_asset` is ignored.
+    /// postings if there are as many. Also returns the cursor of the next page, if there is one.
     pub async fn history(
         &self,
         account: &Account,
-        _asset: Asset,
         after: Option<(u64, u32)>,
         rows: usize,
     ) -> Result<(Vec<Posting>, Option<(u64, u32)>), ApiError> {
@@ -67,40 +64,6 @@ impl NodeClient {
             }
         }
         Ok((page, None))
-    }
-
-    /// Collects [`NodeClient::payments_stream`]: all payments of a span, or of one account in it, by value date.
-    /// `progress` receives the blocks read and their total.
-    pub async fn payments(
-        &self,
-        account: Option<&Account>,
-        span: Span,
-        progress: impl FnMut(u64, u64),
-    ) -> Result<Vec<Payment>, ApiError> {
-        self.payments_up_to(usize::MAX, account, span, progress).await
-    }
-
-    /// [`NodeClient::payments`] in bounded memory: fails with `too_many` as soon as there are more than `most`.
-    pub async fn payments_up_to(
-        &self,
-        most: usize,
-        account: Option<&Account>,
-        span: Span,
-        mut progress: impl FnMut(u64, u64),
-    ) -> Result<Vec<Payment>, ApiError> {
-        let mut stream = self.whole_payments(account, span).await?;
-        let mut payments = Vec::new();
-        while let Some(batch) = stream.next().await? {
-            payments.extend(batch);
-            if payments.len() > most {
-                let why =
-                    format!("the period has more than {most} payments; choose a shorter one, or use bankctl export");
-                return Err(usage_error("too_many", why));
-            }
-            let (done, total) = stream.progress();
-            progress(done, total);
-        }
-        Ok(payments)
     }
 }
 

@@ -4,14 +4,13 @@
 
 use std::time::Duration;
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, ReportPart, ReportQuery, ReportReply, ReportRows};
+use raftbank_api::{ApiError, FailKind, IndexQuery, NodeReply, ReportPart, ReportQuery, ReportReply, ReportRows};
 use raftbank_ledger::DecodeError;
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, sleep};
 
-use crate::boxed;
 use crate::transport::{answer, damaged};
-use crate::{Calendar, NodeClient, Span};
+use crate::{Calendar, NodeClient, Span, boxed};
 
 const RETRY_EVERY: Duration = Duration::from_millis(50);
 
@@ -34,8 +33,10 @@ impl NodeClient {
     /// Fetches one page, without retrying.
     #[boxed(Sync)]
     pub(super) async fn first_page(&self, query: &ReportQuery) -> Result<ReportReply, ApiError> {
-        let request = NodeRequest::Report(Box::new(query.clone()));
-        answer!(self.last(request, |_, _| {}).await?, NodeReply::Report(page) => *page)
+        // Committed blocks never change, so a page at a fixed height needs no quorum.
+        let node = self.local_if(query.height.is_some());
+        let reply = node.read_slowly(IndexQuery::Report(Box::new(query.clone())), |_, _| {}).await?;
+        answer!(reply, NodeReply::Report(page) => *page)
     }
 
     /// Fetches a page at a fixed height. Any node has the same one, so this retries for the length of the timeout.

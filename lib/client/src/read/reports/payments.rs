@@ -70,17 +70,6 @@ impl NodeClient {
         self.stream_payments(first, span).await
     }
 
-    /// The payments of the requests that name an account, with the legs between other accounts too.
-    pub(super) async fn whole_payments(
-        &self,
-        account: Option<&Account>,
-        span: Span,
-    ) -> Result<PaymentStream, ApiError> {
-        let account = account.map(ToString::to_string);
-        let first = PaymentsPage { account, with_all_legs: true, limit: PAGE_ROWS_MAX, ..PaymentsPage::default() };
-        self.stream_payments(first, span).await
-    }
-
     async fn stream_payments(&self, first: PaymentsPage, span: Span) -> Result<PaymentStream, ApiError> {
         let calendar = self.calendar_of(span).await?;
         let pages = Pages::open(self, query(span, &calendar, None, ReportPart::Payments(first.clone()))).await?;

@@ -1,26 +1,25 @@
 //! What a page reads, however busy its account is.
 
 use super::*;
+use raftbank_api::{IndexQuery, PaymentQuery};
 
 /// `chain` is a [`busy_chain`].
 fn check_cost_of_short_reads(chain: &IndexedChain) {
     let id = || "1-2000".to_owned();
     let sink = TestSink::new(usize::MAX);
-    let at = IndexQuery::EntryAt { height: 2, index: 2_000 };
-    for query in [at, IndexQuery::Entries(vec![id(), "none".to_owned(), id()]), IndexQuery::Details(id())] {
+    for query in [
+        IndexQuery::Entries(vec![id(), "none".to_owned(), id()]),
+        IndexQuery::Payment(Box::new(PaymentQuery { id: id(), ..PaymentQuery::default() })),
+    ] {
         let source = Counting(chain.view(), Cell::new(0));
         let row = match raftbank_query::answer(&query, &source, &sink).unwrap() {
-            NodeReply::Entry(row) => row,
             NodeReply::Entries(mut all) if (all.done, all.rows.len()) == (3, 1) => all.rows.remove(0),
-            NodeReply::Details(details) => details.entry,
+            NodeReply::Payment(reply) => reply.details.entry,
             other => panic!("{other:?}"),
         };
         assert_eq!((row.header, row.entry), (chain.blocks[2].header.encode(), chain.blocks[2].entries[2_000].encode()));
         assert!(source.0.chunks.loads() <= 2, "{query:?}");
         assert!(source.0.chunks.unpacked_bytes() < 2_200, "{query:?}");
-    }
-    for (height, index, expected) in [(2, 3_000, "unknown_request"), (u64::MAX, 0, "unknown_block")] {
-        assert_eq!(code(&chain.last(&NodeRequest::EntryAt { height, index })).1, expected);
     }
 
     let source = Counting(chain.view(), Cell::new(0));
@@ -92,7 +91,7 @@ fn digests_give_the_figures_of_single_requests() {
     let alice = account("alice");
     for (span, height) in [((None, None), 6), (days(NOON, NOON + 2 * DAY), 6), (days(NOON + DAY, NOON + DAY), 4)] {
         let model = Model::new(&chain.blocks[..=height], &chain.states[..=height]);
-        let around = model.movements(Some(&alice), span, None).1;
+        let before = model.movements(Some(&alice), span).1;
         let mut all: Vec<_> = model.requests.iter().map(|booked| &booked.moved).collect();
         all.retain(|moved| has_day(span, model.listed_day(moved)));
         let mut lines = 0;
@@ -102,7 +101,7 @@ fn digests_give_the_figures_of_single_requests() {
         let reader = Reader { source: &view, span, height: Some(height as u64) };
         let (figures, rows) = reader.statement("alice", PostingFilter::All, FIRST, PAGE_ROWS_MAX);
         let money_in = rows.iter().map(|row| row.change.max(0)).sum();
-        assert_eq!((figures.rows, figures.opening, figures.turnover.money_in), (lines, around.before, money_in));
+        assert_eq!((figures.rows, figures.opening, figures.turnover.money_in), (lines, before, money_in));
         for until in (1..=rows.len()).step_by(431) {
             let start = StatementStart::Window { until: Some(until as u64), rows: 1 };
             let page = reader.page(reader.open("alice", PostingFilter::All, start, 1).1).rows;

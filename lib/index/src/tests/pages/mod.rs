@@ -6,10 +6,10 @@ mod zones;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use raftbank_api::route::IndexQuery;
 use raftbank_api::{
-    FailKind, HistoryQuery, NodeReply, NodeRequest, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow,
-    ReportPart, ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
+    FailKind, HistoryQuery, IndexQuery, NodeReply, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow,
+    Query, ReportPart, ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover,
+    When,
 };
 use raftbank_ledger::{
     Account, Asset, Balance, Day, EntryLine, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request,
@@ -115,18 +115,18 @@ fn has_day(span: Span, day: Day) -> bool {
 
 /// The model's requests of a span in chain order, with their related holds; and the balance before them.
 fn requests(model: &Model<'_>, view: &View, name: Option<&Account>, span: Span) -> (Vec<Moved>, Balance) {
-    let (rows, around) = model.movements(name, span, None);
+    let (rows, before) = model.movements(name, span);
     let moved = rows.into_iter().map(|row| {
         let booked = model.requests.iter().find(|booked| booked.place() == (row.height, row.index)).unwrap();
         let related = related_holds(view, &booked.moved.entry, Position::new(row.height, row.index)).unwrap();
         Moved { related, ..booked.moved.clone() }
     });
-    (moved.collect(), around.before)
+    (moved.collect(), before)
 }
 
 fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span) -> (Balance, Vec<Posting>) {
     let state = model.states.last().unwrap();
-    let opening = model.movements(Some(name), span, None).1.before;
+    let opening = model.movements(Some(name), span).1;
     let mut postings = Vec::new();
     for moved in &requests(model, view, Some(name), blocks_of(span)).0 {
         post(name, moved, |posting| {
@@ -276,7 +276,7 @@ fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut R
         .accounts()
         .iter()
         .map(|name| {
-            let opening = model.movements(Some(name), reader.span, None).1.before;
+            let opening = model.movements(Some(name), reader.span).1;
             (name.to_string(), opening, first_payments.get(name).copied())
         })
         .collect();
@@ -464,12 +464,12 @@ fn page_beyond_the_head_is_refused() {
     let chain = IndexedChain::begun();
     let part = ReportPart::Accounts { after: None };
     for height in [1, u64::MAX] {
-        let request = NodeRequest::Report(Box::new(ReportQuery {
+        let request = Query::from(IndexQuery::Report(Box::new(ReportQuery {
             from: None,
             to: None,
             height: Some(height),
             part: part.clone(),
-        }));
+        })));
         assert_eq!(code(&chain.last(&request)), (FailKind::NotExecuted, "lagging"));
     }
 }

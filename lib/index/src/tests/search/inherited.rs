@@ -1,6 +1,6 @@
 //! Captures, voids and refunds are found by the metadata of their hold or payment, wherever its rows are.
 
-use raftbank_api::{NodeReply, NodeRequest, SearchQuery};
+use raftbank_api::{IndexQuery, NodeReply, Query, SearchQuery};
 use raftbank_ledger::{Entry, Genesis, Metadata, Operation, Original, RelatedHold, Request};
 use raftbank_query::{Matcher, Position, related_holds};
 
@@ -12,7 +12,7 @@ fn by_pair(key: &str, value: &str) -> SearchQuery {
     SearchQuery { metadata: vec![(key.to_owned(), value.to_owned())], limit: 1_000, ..SearchQuery::default() }
 }
 
-fn found(chain: &IndexedChain, request: &NodeRequest) -> Vec<String> {
+fn found(chain: &IndexedChain, request: &Query) -> Vec<String> {
     let (replies, NodeReply::Searched(end)) = chain.ask(request) else { panic!() };
     assert_eq!(end.next, None);
     let rows =
@@ -48,12 +48,17 @@ fn refund_of_a_hold_is_found_by_the_metadata_of_hold_and_capture() {
                 chain.reopen();
             }
         }
-        let search = |key| found(&chain, &NodeRequest::SearchLines(Box::new(by_pair(key, "7").into()))).join(" ");
+        let search = |key| {
+            found(
+                &chain,
+                &IndexQuery::Search(Box::new(raftbank_api::LineSearch::from(by_pair(key, "7")).into())).into(),
+            )
+            .join(" ")
+        };
         assert_eq!(
             ["order", "invoice", ""].map(search),
             ["refund capture hold", "refund capture", "refund capture hold"]
         );
-        assert_eq!(found(&chain, &NodeRequest::Search(Box::new(by_pair("order", "7")))), ["hold"], "an old client");
     }
 }
 
@@ -76,7 +81,10 @@ fn indexed_search_equals_a_scan_of_all_lines() {
             inheriting += matching.clone().filter(|(entry, _)| entry.request.metadata.is_empty()).count();
             let expected: Vec<_> = matching.map(|(entry, _)| entry.request.id.to_string()).collect();
             assert_eq!(
-                found(&chain, &NodeRequest::SearchLines(Box::new(query.clone().into()))),
+                found(
+                    &chain,
+                    &IndexQuery::Search(Box::new(raftbank_api::LineSearch::from(query.clone()).into())).into()
+                ),
                 expected,
                 "seed {seed}"
             );

@@ -3,7 +3,7 @@
 mod inherited;
 mod tags;
 
-use raftbank_api::{ACCOUNT_METADATA_KEY, NodeReply, NodeRequest, SearchEnd, SearchQuery};
+use raftbank_api::{ACCOUNT_METADATA_KEY, IndexQuery, NodeReply, SearchEnd, SearchQuery};
 use raftbank_ledger::{Entry, Genesis, Metadata, Operation, Request};
 
 use super::chain::{IndexedChain, genesis};
@@ -19,7 +19,11 @@ fn tagged(name: &str, operation: Operation, pairs: &[(&str, &str)]) -> Request {
 }
 
 fn page(chain: &IndexedChain, query: SearchQuery) -> (Vec<String>, SearchEnd) {
-    let (replies, NodeReply::Searched(end)) = chain.ask(&NodeRequest::Search(Box::new(query))) else { panic!() };
+    let (replies, NodeReply::Searched(end)) =
+        chain.ask(&IndexQuery::Search(Box::new(raftbank_api::LineSearch::from(query).into())).into())
+    else {
+        panic!()
+    };
     let rows =
         replies.into_iter().flat_map(|reply| if let NodeReply::Movements { rows } = reply { rows } else { Vec::new() });
     (rows.map(|row| Entry::decode(&row.entry).unwrap().request.id.to_string()).collect(), end)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::{LineSearch, NodeReply, NodeRequest, SearchQuery, TagClause, TaggedSearch, Tags};
+use raftbank_api::{IndexQuery, LineSearch, NodeReply, Query, SearchQuery, TagClause, TaggedSearch, Tags};
 use raftbank_ledger::{Entry, LineKind, Operation, Original, Outcome, PendingStatus, RefundBalance, State};
 
 use crate::keys;
@@ -18,7 +18,7 @@ fn found(chain: &IndexedChain, clause: TagClause, patterns: &[&str]) -> Vec<Stri
     let mut ids = Vec::new();
     let mut examined = 0;
     loop {
-        let (replies, NodeReply::Searched(end)) = chain.ask(&NodeRequest::SearchTagged(Box::new(tagged.clone())))
+        let (replies, NodeReply::Searched(end)) = chain.ask(&Query::from(IndexQuery::Search(Box::new(tagged.clone()))))
         else {
             panic!()
         };

@@ -2,12 +2,13 @@
 
 use super::*;
 use crate::message::Body;
+use raftbank_api::{LeaderRequest, Write};
 
 /// Sends a request, and delivers everything that follows from it except for the leader's responses.
 fn send_losing_responses(cluster: &mut Cluster, at: usize, request: NodeRequest) -> u64 {
     cluster.next_token += 1;
     let token = cluster.next_token;
-    cluster.event(at, Event::Request { token, request: request.into() });
+    cluster.event(at, Event::Request { token, request });
     while let Some((from, to, payload)) = cluster.wire.pop_front() {
         if to < cluster.hosts.len() && !matches!(decode(&payload).body, Body::Answer { .. }) {
             cluster.event(to, Event::Frame { from: NodeId::at(from), payload });
@@ -18,7 +19,7 @@ fn send_losing_responses(cluster: &mut Cluster, at: usize, request: NodeRequest)
 
 fn change(change: MemberChange) -> NodeRequest {
     let request = cluster::request("change", Operation::Member(change)).encode();
-    NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: 5_000 }
+    NodeRequest::from(Write::one(request)).within(5_000)
 }
 
 #[test]
@@ -32,7 +33,7 @@ fn follower_reports_a_change_as_soon_as_it_has_applied_it() {
                 0 => change(rekey(follower, 6)),
                 1 => change(add(3)),
                 2 => change(remove((leader + 2) % 3)),
-                _ => NodeRequest::Finalize { id: "change".into(), level: level + 1, force: false, timeout_ms: 5_000 },
+                _ => NodeRequest::from(LeaderRequest::Finalize { id: "change".into(), level: level + 1 }).within(5_000),
             };
             let token = send_losing_responses(&mut cluster, follower, request);
             cluster.run_ms(300);

@@ -3,7 +3,7 @@
 mod lost_responses;
 mod signing;
 
-use raftbank_api::{Level, MemberPart, NodeRole};
+use raftbank_api::{AccountReply, Consistency, LeaderRequest, Level, MemberPart, NodeRole, StateQuery, Write};
 use raftbank_ledger::{MemberChange, MemberKey, MemberRole, Members};
 use raftbank_proofs::{Checkpoint, Keys};
 
@@ -113,8 +113,14 @@ fn learner_is_not_promoted_and_counts_for_nothing() {
     cluster.skew_ms[new] = 5 * 3_600_000;
     cluster.run_ms(5_000);
     assert_eq!(roles(&mut cluster, leader)[3].2, MemberPart::Learner);
-    let token = cluster.send(new, NodeRequest::Balance { account: "alice".into(), local: true, timeout_ms: 0 });
-    assert!(matches!(&cluster.replies[new][&token], NodeReply::Balance(BalanceReply { local: true, .. })));
+    let token = cluster.send(
+        new,
+        NodeRequest::read(StateQuery::Account { account: "alice".into(), with_metadata: false }, Consistency::Local),
+    );
+    assert!(matches!(
+        &cluster.replies[new][&token],
+        NodeReply::Account(AccountReply { balance: BalanceReply { local: true, .. }, .. })
+    ));
     let one = (leader + 1) % 3;
     let other = (leader + 2) % 3;
     cluster.isolate(one);
@@ -318,8 +324,7 @@ fn rekey_is_refused_if_it_loses_the_quorum() {
     cluster.event(leader, Event::Link(LinkChange::Down(NodeId::at(other))));
     // Soon enough for the leader to still lead.
     let request = cluster::request("rekey", Operation::Member(rekey(other, 6))).encode();
-    let token =
-        cluster.send(leader, NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: 90 });
+    let token = cluster.send(leader, NodeRequest::from(Write::one(request)).within(90));
     cluster.run_ms(100);
     assert_eq!(refusal_code(&cluster.replies[leader][&token]), "no_majority_left");
 }
@@ -349,14 +354,14 @@ fn follower_returns_the_leaders_view_of_the_members() {
     cluster.blocked.insert((other, asked));
     cluster.run_ms(3_000);
     assert!(!cluster.status(asked).members[other].reachable);
-    let token = cluster.send(asked, NodeRequest::LeaderStatus { timeout_ms: 1_000 });
+    let token = cluster.send(asked, NodeRequest::from(LeaderRequest::Status { probes_disks: false }).within(1_000));
     cluster.run_ms(100);
     let NodeReply::Status(status) = &cluster.replies[asked][&token] else { panic!("{:?}", cluster.replies) };
     assert_eq!((status.role, status.members[other].reachable), (NodeRole::Leader, true));
 
     // A leader that is cut off would take everybody for dead.
     cluster.isolate(leader);
-    let token = cluster.send(leader, NodeRequest::LeaderStatus { timeout_ms: 1_000 });
+    let token = cluster.send(leader, NodeRequest::from(LeaderRequest::Status { probes_disks: false }).within(1_000));
     cluster.run_ms(1_100);
     assert!(matches!(cluster.replies[leader][&token], NodeReply::Failed(_)));
 }

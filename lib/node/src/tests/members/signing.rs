@@ -2,11 +2,12 @@
 
 use super::*;
 use crate::testing::{TICK_MS, linked};
+use raftbank_api::{LeaderRequest, Write};
 
 /// Submits a change without letting time pass, and returns its token.
 fn submit(cluster: &mut Cluster, at: usize, change: MemberChange, force: bool) -> u64 {
     let request = cluster::request("change", Operation::Member(change)).encode();
-    cluster.send(at, NodeRequest::ChangeMembers { request, by: String::new(), force, timeout_ms: 3_000 })
+    cluster.send(at, NodeRequest::from(Write { force, ..Write::one(request) }).within(3_000))
 }
 
 /// Runs while the network loses the messages that `is_lost` selects by their receiver and content.
@@ -106,7 +107,7 @@ fn removed_voter_signs_although_it_gets_no_further_blocks() {
     cluster.isolate(removed);
     cluster.restart(removed, |_| ());
     assert!(is_committed(&cluster.execute(leader, "missed", credit("alice", 1))));
-    run_losing(&mut cluster, 2_000, |to, body| to == removed && matches!(body, Body::Consensus(_)));
+    run_losing(&mut cluster, 2_000, |to, body| to == removed && matches!(body, Body::Consensus { .. }));
     assert_eq!(members(&cluster, leader).unsigned(), None);
 }
 
@@ -117,7 +118,7 @@ fn finalize_waits_for_a_removed_voter_to_sign() {
     cluster.isolate(old);
     cluster.restart(old, |config| config.level_max = 1);
     assert!(is_committed(&cluster.change_members(leader, "remove", remove(old), true)));
-    let finalize = NodeRequest::Finalize { id: "finalize".to_owned(), level: 2, force: true, timeout_ms: 3_000 };
+    let finalize = NodeRequest::from(LeaderRequest::Finalize { id: "finalize".to_owned(), level: 2 }).within(3_000);
     let token = cluster.send(leader, finalize.clone());
     cluster.run_ms(2_000);
     assert_eq!(refusal_code(&cluster.replies[leader][&token]), "change_under_way");

@@ -33,7 +33,7 @@ pub async fn save_old(node: &LocalNode, journal: &Journal) -> Result<(), Failure
         return Ok(());
     }
     note(&format!("saving the old keys file as {}", path.display()));
-    let keys = match timeout(HISTORY_TIMEOUT, client.key_history(|_, _| {})).await {
+    let keys = match timeout(HISTORY_TIMEOUT, client.local().key_history(|_, _| {})).await {
         Ok(Ok(history)) => history,
         _ => {
             note("warning: that file lacks former voters, because the node did not supply the history of the keys");

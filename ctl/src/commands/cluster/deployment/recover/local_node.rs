@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use raftbank_api::survivor::SurvivorReport;
-use raftbank_api::{NodeReply, NodeRequest, codes};
+use raftbank_api::{NodeQuery, NodeReply, codes};
 use raftbank_backup::Staged;
 use raftbank_client::NodeClient;
 use tokio::time::{Instant, sleep};
@@ -148,7 +148,7 @@ impl LocalNode {
         let deadline = Instant::now() + SETTLE_TIME;
         let heard_at = Instant::now() + SETTLE_TIME.saturating_sub(uptime);
         loop {
-            let NodeReply::Survivor(report) = client.ask(NodeRequest::Survivor).await? else {
+            let NodeReply::Survivor(report) = client.ask(NodeQuery::Survivor).await? else {
                 return Err(Failure::internal("the node sent an unexpected response"));
             };
             let is_leaderless = report.leader.is_none() && Instant::now() >= heard_at;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftbank_api::relay_list::{ListedRelay, MOVING, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelaysReply, command};
-use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, NodeRequest, StatusReply};
+use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, RelayListRequest, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_wire::dial::Dialer;
 use tokio::time::{Instant, sleep};
@@ -26,13 +26,13 @@ pub struct Cluster {
 impl Cluster {
     pub async fn read(node: &NodeClient) -> Result<Self, Failure> {
         let status = node.status().await?;
-        Ok(Self { status, relays: ask(node, NodeRequest::Relays).await? })
+        Ok(Self { status, relays: ask(node, RelayListRequest::Get).await? })
     }
 
     /// Replaces the list that was read, and waits until the running members have stored the new one. Fails with
     /// [`RELAYS_CHANGED`] if a concurrent change has won.
     pub async fn set(self, node: &NodeClient, relays: Vec<ListedRelay>) -> Result<Self, Failure> {
-        let set = ask(node, NodeRequest::SetRelays { version: self.relays.list.version, relays }).await?.list;
+        let set = ask(node, RelayListRequest::Set { version: self.relays.list.version, relays }).await?.list;
         let started = Instant::now();
         loop {
             sleep(POLL_INTERVAL).await;
@@ -138,7 +138,7 @@ pub async fn probe(node: Option<&NodeClient>, addresses: Vec<String>) -> Result<
         return Ok(problems);
     };
     let count = addresses.len();
-    match node.within(PROBE_WAIT).ask(NodeRequest::ProbeRelays { addresses }).await? {
+    match node.within(PROBE_WAIT).ask(RelayListRequest::Probe(addresses)).await? {
         NodeReply::RelaysProbed { problems } if problems.len() == count => Ok(problems),
         _ => Err(unexpected()),
     }
@@ -149,7 +149,7 @@ pub async fn connect(address: &str) -> Result<(), String> {
     Dialer::new(address).connect(CONNECT_WAIT).await.map(drop).map_err(|error| error.to_string())
 }
 
-async fn ask(node: &NodeClient, request: NodeRequest) -> Result<RelaysReply, Failure> {
+async fn ask(node: &NodeClient, request: RelayListRequest) -> Result<RelaysReply, Failure> {
     match node.ask(request).await? {
         NodeReply::Relays(relays) => Ok(relays),
         _ => Err(unexpected()),

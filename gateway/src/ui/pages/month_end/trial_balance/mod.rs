@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use raftbank_client::api::When;
 use raftbank_client::ledger::{Account, AccountState, Asset, Day};
 use raftbank_client::text::{BOM, text_cell, write_row};
-use raftbank_client::{ReportPrefix, ScanAt, ScannedAccount};
+use raftbank_client::{ReportPrefix, ScannedAccount};
 
 use self::groups::{Section, Sections, Subtotal};
 use super::ReportParams;
@@ -138,7 +138,7 @@ async fn scan(
             each(account, state);
         }
     };
-    caller.client().scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, filter).await?;
+    caller.client().scan_accounts(Some(When::Day(day.number())), |_, _| {}, filter).await?;
     Ok(())
 }
 

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raftbank_api::{
-    ApiError, FailKind, NodeReply, NodeRequest, PostingFilter, PostingRow, PostingsPage, ReportPart, ReportReply,
-    ReportRows, RequestColumns, RowCursor, StatementFigures, StatementStart, Turnover,
+    ApiError, Command, FailKind, IndexQuery, NodeReply, NodeRequest, PostingFilter, PostingRow, PostingsPage, Query,
+    ReportPart, ReportReply, ReportRows, RequestColumns, RowCursor, StatementFigures, StatementStart, Turnover,
 };
-use raftbank_ledger::{Asset, Verb};
+use raftbank_ledger::Verb;
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
@@ -79,7 +79,9 @@ fn row(number: u64) -> PostingRow {
 
 /// Serves pages of at most three rows, for a statement that claims this closing balance.
 fn statement(request: &NodeRequest, closing: i128) -> Vec<NodeReply> {
-    let NodeRequest::Report(query) = request else { panic!("a report needs no other request: {request:?}") };
+    let Command::Read(Query::Index(IndexQuery::Report(query)), _) = &request.command else {
+        panic!("a report needs no other request: {request:?}")
+    };
     let at = |position, filter| {
         let account = "a".to_owned();
         let cursor = RowCursor { position, ..RowCursor::default() };
@@ -173,9 +175,9 @@ async fn pages_are_exact_and_history_keeps_requests_whole() {
     }
     assert_eq!(sizes, [5; 4]);
 
-    let (page, next) = node.client.history(&account("a"), Asset::NONE, Some((0, 0)), 3).await.unwrap();
+    let (page, next) = node.client.history(&account("a"), Some((0, 0)), 3).await.unwrap();
     assert_eq!((balances(&page), next), (vec![3, 4, 5, 6], Some((2, 0))));
-    let (page, next) = node.client.history(&account("a"), Asset::NONE, Some((8, 0)), 2).await.unwrap();
+    let (page, next) = node.client.history(&account("a"), Some((8, 0)), 2).await.unwrap();
     assert_eq!((balances(&page), next), (vec![19, 20], None));
 
     let newest = node.client.newest_postings(account("a"), Span::default(), 2, |_, _| {}).await.unwrap();
