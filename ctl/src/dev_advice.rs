@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use raftbank_api::{Finding, Level, causes, codes, injected};
+use raftbank_api::{ErrorCause, Finding, Level, codes, injected};
 
 use crate::context::Context;
 use crate::failure::Failure;
@@ -11,6 +11,10 @@ use crate::local::paths::{CONTROL_SOCKET, NodePaths};
 use crate::local::{dev_cluster, diagnosis};
 
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The checks whose remedies rely on systemd or on several machines. A node does not know how it was installed.
+const ABOUT_SERVICES: [&str; 6] =
+    ["cluster.majority", "cluster.commit", "cluster.removed", "relay.link", "relay.reach", "data.backup"];
 
 /// Leaves the findings as they are unless the node at this socket belongs to a development cluster.
 pub fn adapt(findings: &mut [Finding], socket: &Path) {
@@ -27,11 +31,8 @@ pub fn adapt(findings: &mut [Finding], socket: &Path) {
         if finding.check == "data.backup" && finding.level == Level::Note {
             finding.message = "no backup was taken through this node yet; bankctl backup DIR takes one".to_owned();
         }
-        if let Some(remedy) = &finding.remedy
-            && causes::assumes_installation(remedy)
-        {
-            let standby = causes::standby_advice(remedy).unwrap_or_default();
-            finding.remedy = Some(cluster.remedy(finding) + standby);
+        if finding.remedy.is_some() && ABOUT_SERVICES.iter().any(|check| finding.check.starts_with(check)) {
+            finding.remedy = Some(cluster.remedy(finding) + finding.takeover.as_deref().unwrap_or_default());
         }
     }
 }
@@ -75,7 +76,7 @@ impl DevCluster<'_> {
             // A stopped node that is not among the missing members has been removed.
             let is_removed = finding.check == "cluster.majority"
                 && !name.starts_with(dev_cluster::RELAY)
-                && !causes::lists_as_missing(finding, name);
+                && !finding.members.contains(name);
             if !is_removed {
                 let socket = self.dir.join(format!("{name}.sock"));
                 commands.push(NodePaths::of_socket(&socket, Path::new("/")).start_command());
@@ -95,10 +96,10 @@ pub async fn adapt_failure(failure: &mut Failure, context: &Context) {
         let absence = diagnosis::diagnose(socket, Path::new("/"), DIAGNOSIS_TIMEOUT).await;
         failure.next = absence.next;
     }
-    for step in &mut failure.next {
-        let mut findings = [Finding::problem("", "", step.as_str())];
+    if failure.cause == Some(ErrorCause::NoRelay) {
+        let mut findings = [Finding::problem("relay.link", "", failure.next.concat())];
         adapt(&mut findings, socket);
-        *step = findings[0].remedy.take().unwrap_or_default();
+        failure.next = Vec::from_iter(findings[0].remedy.take());
     }
 }
 
@@ -114,8 +115,8 @@ mod tests {
     fn check_that_finds_no_injected_fault_is_not_blamed() -> std::io::Result<()> {
         let dir = tempfile::tempdir()?;
         std::fs::write(dir.path().join("cluster.json"), r#"{"nodes":[{"id":"n1","socket":"n1.sock"}]}"#)?;
-        let missing =
-            Finding::warning("cluster.majority", "missing: n2 (never seen)", "on their machines. The standby n4");
+        let missing = Finding::warning("cluster.majority", "missing: n2 (never seen)", "on their machines");
+        let missing = Finding { takeover: Some(". The standby n4".to_owned()), ..missing };
         let mut findings = [missing, Finding::ok(injected::CHECK, "no injected faults")];
         adapt(&mut findings, &dir.path().join("n1.sock"));
         assert_eq!(findings[0].remedy.as_deref(), Some("check the terminal of each node and relay. The standby n4"));

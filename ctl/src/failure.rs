@@ -1,8 +1,7 @@
 //! Command failures: a kind that determines the exit code, a stable code, a message and hints.
 
 use clap::error::ErrorKind;
-use raftbank_api::causes::ErrorCause;
-use raftbank_api::{ApiError, FailKind, UPGRADE_REQUIRED, codes};
+use raftbank_api::{ApiError, ErrorCause, FailKind, UPGRADE_REQUIRED, codes};
 use raftbank_client::Culprit;
 
 /// The hint for a read that found no quorum.
@@ -19,6 +18,8 @@ pub struct Failure {
     pub message: String,
     /// What has gone wrong, if the code of a daemon's error covers several cases.
     pub cause: Option<ErrorCause>,
+    /// Whether the message already names the injected faults.
+    pub names_faults: bool,
     /// Suggested next steps, in order.
     pub next: Vec<String>,
     /// The id of the write.
@@ -39,6 +40,7 @@ impl Failure {
             code: code.to_owned(),
             message: message.into(),
             cause: None,
+            names_faults: false,
             next: Vec::new(),
             id: None,
             recorded: None,
@@ -111,8 +113,7 @@ impl Failure {
 /// Adds a hint to an error from a daemon or from the connection.
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
-        let cause = ErrorCause::of(&error);
-        let ApiError { kind, code, message } = error;
+        let ApiError { kind, code, message, cause, names_faults } = error;
         let hint = match code.as_str() {
             codes::UNKNOWN_ACCOUNT => "bankctl accounts lists all accounts; bankctl open NAME opens one",
             codes::UNKNOWN_REQUEST => {
@@ -141,9 +142,9 @@ impl From<ApiError> for Failure {
                  PATH"
             }
             codes::UNREACHABLE => "diagnose it with `bankctl doctor`, or select another node with --socket PATH",
-            _ => return Self { cause, ..Self::new(kind, &code, message) },
+            _ => return Self { cause, names_faults, ..Self::new(kind, &code, message) },
         };
-        Self { cause, ..Self::new(kind, &code, message) }.hint(hint)
+        Self { cause, names_faults, ..Self::new(kind, &code, message) }.hint(hint)
     }
 }
 

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raftbank_api::StatusReply;
+use raftbank_client::availability::{Verdict, stopped_nodes};
 use raftbank_client::{ApiError, NodeClient};
-use raftbank_frontend::availability::{Verdict, stopped_nodes};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftbank_client::api::{AccountQuery, FailKind, StatusReply};
+use raftbank_client::availability::{Verdict, stopped_nodes};
 use raftbank_client::{AccountPage, ApiError, Calendar, Consistency, NodeClient, RelayClient};
-use raftbank_frontend::availability::{Verdict, stopped_nodes};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raftbank_client::{Consistency, NodeClient};
-use serde::Serialize;
 use tokio::sync::OnceCell;
 
 /// Lets concurrent requests share one confirmation by the quorum.
@@ -51,13 +50,4 @@ impl ReadBarrier {
     fn next(&self) -> MutexGuard<'_, Check> {
         self.next.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Adds `stale` to a body whose released type cannot gain a field.
-#[derive(Serialize)]
-pub struct MaybeStale<T> {
-    #[serde(flatten)]
-    pub body: T,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub stale: bool,
 }

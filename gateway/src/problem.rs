@@ -3,9 +3,9 @@
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use raftbank_client::api::causes::without_step_label;
 use raftbank_client::api::settings::SETTING_EXISTS;
 use raftbank_client::api::{FailKind, WriteOutcome, Written, codes};
+use raftbank_client::text::without_step_label;
 use raftbank_client::{ApiError, Culprit};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -182,7 +182,7 @@ fn of_refusal(code: &str) -> StatusCode {
 }
 
 impl From<ApiError> for Problem {
-    fn from(ApiError { kind, code, message }: ApiError) -> Self {
+    fn from(ApiError { kind, code, message, .. }: ApiError) -> Self {
         let status = match kind {
             // The only condition of the gateway's writes is that their secret is not revoked.
             FailKind::Refused if code == SETTING_EXISTS => return Denied::Revoked.into(),

@@ -5,27 +5,12 @@
 //! relay forwards nothing until a quorum has reported, because an operator may have set faults on another relay
 //! meanwhile.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::collections::BTreeMap;
 
-use raftbank_api::causes::DELISTED;
 use raftbank_api::relay_problem::RelayProblem;
-use raftbank_wire::admission::{Answer, ClusterInfo, Hello, Roster, RosterEntry};
+use raftbank_wire::admission::{ClusterInfo, Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
-
-/// The reason why a node is not admitted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
-    /// A machine-readable code.
-    pub code: &'static str,
-    /// The problem and its remedy, for operators.
-    pub message: String,
-}
-
-impl From<Refusal> for Answer {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refuse { code: refusal.code.to_owned(), message: refusal.message }
-    }
-}
 
 /// A connected node's latest report.
 #[derive(Clone, Debug)]
@@ -75,10 +60,10 @@ impl Admission {
     ///
     /// # Errors
     /// The node belongs to another cluster, or is not a member of this one.
-    pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<RosterEntry, Refusal> {
+    pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<RosterEntry, RelayRefusal> {
         if self.cluster.as_ref().is_some_and(|cluster| cluster.cluster_id != hello.cluster_id) {
             let detail = "one of the two comes from a restore or --refound, or genesis.toml or relay.addresses differ between the nodes";
-            return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(detail) });
+            return Err(RelayProblem::OtherCluster.refusal(detail));
         }
         // Until a cluster is known, a node is checked against its own list. That list takes effect only with a quorum.
         let roster = self.cluster.as_ref().map_or(&hello.roster, |cluster| &cluster.roster);
@@ -86,17 +71,15 @@ impl Admission {
         member.cloned().ok_or_else(|| {
             let known = roster.version;
             let reported = hello.roster.version;
-            let message = if known < reported {
-                RelayProblem::StaleMembers.message(&format!(
+            if known < reported {
+                RelayProblem::StaleMembers.refusal(&format!(
                     "its member list (version {known}) is older than this node's (version {reported}) and does not include this node"
                 ))
             } else {
-                format!(
-                    "{DELISTED}: the node was removed or its key has changed. Run `bankctl member` on a current member \
-                     to see the list"
-                )
-            };
-            Refusal { code: "not_a_member", message }
+                let message = "this node's key is not in the member list: the node was removed or its key has changed. Run \
+                               `bankctl member` on a current member to see the list";
+                RelayRefusal::new(Reason::Delisted, message)
+            }
         })
     }
 
@@ -202,6 +185,7 @@ mod tests {
 
     fn hello(number: u16, roster: Roster, faults: u64) -> Hello {
         Hello {
+            fenced: None,
             cluster_id: [1; 32],
             number,
             node: format!("n{number}"),
@@ -217,7 +201,7 @@ mod tests {
         let mut admission = Admission::default();
         let first = hello(1, roster(1, &[1, 2, 3]), 0);
         assert_eq!(admission.check(&first, &key(1)).unwrap().name, "n1");
-        assert_eq!(admission.check(&first, &key(2)).unwrap_err().code, "not_a_member");
+        assert_eq!(admission.check(&first, &key(2)).unwrap_err().code(), "not_a_member");
         assert_eq!(admission.report_hello(1, &first), Agreed::default());
         // A node with a made-up member list.
         assert_eq!(admission.report_hello(9, &hello(9, roster(7, &[7, 8, 9]), 0)), Agreed::default());
@@ -226,8 +210,11 @@ mod tests {
         assert_eq!(agreed.cluster.unwrap().roster, roster(1, &[1, 2, 3]));
         assert!(admission.is_open());
         let other = Hello { cluster_id: [2; 32], ..hello(3, roster(1, &[1, 2, 3]), 0) };
-        assert_eq!(admission.check(&other, &key(3)).unwrap_err().code, "other_cluster");
-        assert_eq!(admission.check(&hello(4, roster(2, &[1, 2, 3, 4]), 0), &key(4)).unwrap_err().code, "not_a_member");
+        assert_eq!(admission.check(&other, &key(3)).unwrap_err().code(), "other_cluster");
+        assert_eq!(
+            admission.check(&hello(4, roster(2, &[1, 2, 3, 4]), 0), &key(4)).unwrap_err().code(),
+            "not_a_member"
+        );
     }
 
     #[test]
@@ -266,7 +253,7 @@ mod tests {
         let admission = Admission::new(Some(ClusterInfo { cluster_id: [1; 32], roster: roster(5, &[1, 2, 3]) }));
         let problem = |version| {
             let refusal = admission.check(&hello(4, roster(version, &[1, 2, 4]), 0), &key(4)).unwrap_err();
-            RelayProblem::of(&refusal.message)
+            refusal.problem()
         };
         assert_eq!([problem(6), problem(4)], [Some(RelayProblem::StaleMembers), None]);
     }

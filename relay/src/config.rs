@@ -1,5 +1,6 @@
 //! The relay's configuration: one TOML file. Environment variables can override every key.
 
+use raftbank_api::relay_problem::Reason;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -8,7 +9,7 @@ use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use serde::Deserialize;
 
-use crate::admission::Refusal;
+use raftbank_api::relay_problem::RelayRefusal;
 
 /// A valid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -49,7 +50,7 @@ impl Relay {
     ///
     /// # Errors
     /// One of them excludes it.
-    pub(crate) fn allows(&self, cluster_id: &[u8; 32], name: &str) -> Result<(), Refusal> {
+    pub(crate) fn allows(&self, cluster_id: &[u8; 32], name: &str) -> Result<(), RelayRefusal> {
         let id = hex::encode(cluster_id);
         if !self.cluster.is_empty() && !self.cluster.eq_ignore_ascii_case(&id) {
             let detail = format!(
@@ -57,14 +58,14 @@ impl Relay {
                  id: if this node's cluster is production, update or remove that key in relayd.toml, and restart the relay",
                 self.cluster
             );
-            return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(&detail) });
+            return Err(RelayProblem::OtherCluster.refusal(&detail));
         }
         if !self.members.is_empty() && !self.members.iter().any(|member| member == name) {
             let message = format!(
                 "this relay's relay.members does not list {name:?}: add the name or remove that key in relayd.toml, and \
                  restart the relay"
             );
-            return Err(Refusal { code: "other_members", message });
+            return Err(RelayRefusal::new(Reason::NotAllowed, message));
         }
         Ok(())
     }

@@ -10,8 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raftbank_api::fencing::{FenceCause, FencedNode};
-use raftbank_api::software::{LEVEL_MAX, Software};
+use raftbank_api::fencing::FencedNode;
 use raftbank_api::{ApiError, FailKind, RelayRequest};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
@@ -27,8 +26,8 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use crate::admin;
-use crate::admission::Refusal;
 use crate::hub::{Hub, SOFTWARE, Session};
+use raftbank_api::relay_problem::RelayRefusal;
 
 /// Maximum number of concurrent handshakes.
 const HANDSHAKES_MAX: usize = 64;
@@ -125,16 +124,16 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applic
         let answer = Answer::Quorum(hub.connected_quorum(applicant.hello.cluster_id));
         return close_with(stream, applicant, answer).await;
     }
-    if let Some(cause) = FenceCause::announced(&applicant.hello.software) {
+    if let Some(cause) = applicant.hello.fenced {
         let checked = hub.check(&applicant.hello, &applicant.key);
         if checked.is_ok() {
             tracing::warn!(%address, "a copy of {:?} is fenced: {}", applicant.hello.node, cause.code());
             hub.report_fenced(FencedNode { member: applicant.hello.number, address: address.to_string(), cause });
         }
-        return close_with(stream, applicant, checked.map_or_else(Answer::from, |_| Answer::KnownBy(None))).await;
+        return close_with(stream, applicant, checked.map_or_else(Answer::Refuse, |_| Answer::KnownBy(None))).await;
     }
     if applicant.hello.incarnation == NO_INCARNATION {
-        let answer = hub.inquire(&applicant.hello, &applicant.key).map_or_else(Answer::from, Answer::KnownBy);
+        let answer = hub.inquire(&applicant.hello, &applicant.key).map_or_else(Answer::Refuse, Answer::KnownBy);
         tracing::info!(%peer, "answered an inquiry about node {:?}: {answer:?}", applicant.hello.node);
         return close_with(stream, applicant, answer).await;
     }
@@ -143,7 +142,7 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applic
         Err(refusal) => {
             tracing::warn!(%peer, "refused node {:?}: {}", applicant.hello.node, refusal.message);
             hub.record_refusal(&applicant.hello.node, &refusal);
-            return close_with(stream, applicant, refusal.into()).await;
+            return close_with(stream, applicant, Answer::Refuse(refusal)).await;
         }
     };
     let software = &applicant.hello.software;
@@ -156,7 +155,7 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applic
 }
 
 /// Admits a node. If it is already connected, the old connection is pinged, and replaced only if it does not answer.
-async fn admit(hub: &Hub, Applicant { hello, key, .. }: &Applicant, address: IpAddr) -> Result<Session, Refusal> {
+async fn admit(hub: &Hub, Applicant { hello, key, .. }: &Applicant, address: IpAddr) -> Result<Session, RelayRefusal> {
     let existing = hub.check(hello, key)?;
     if existing.is_none() {
         return hub.connect(hello, key, address, None);
@@ -191,8 +190,7 @@ async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant:
     if let Err(error) = admission::answer(&mut stream, seal, &answer, HANDSHAKE_TIMEOUT).await {
         return error.to_string();
     }
-    let software = format!("{} {}", Software::announce(SOFTWARE, LEVEL_MAX), control::TAKES_REQUESTS);
-    let _ = session.queue.push_over(Control::Software(software).frame());
+    let _ = session.queue.push_over(Control::Software(SOFTWARE.to_owned()).frame());
     let (changes, queued) = mpsc::channel(CHANGES_MAX);
     let (reader, mut writer) = stream.into_split();
     tokio::select! {
@@ -224,11 +222,7 @@ async fn read(
         };
         hub.record_activity(session);
         if tag == control::TAG {
-            let opened = seal.open(&payload);
-            if opened.as_deref().is_some_and(Control::is_newer) {
-                continue;
-            }
-            match opened.and_then(|payload| Control::parse(&payload)) {
+            match seal.open(&payload).and_then(|payload| Control::parse(&payload)) {
                 // A change waits for the nodes' confirmations, which this loop has to read.
                 Some(Control::Request(id, request)) if request.changes_faults() => {
                     if changes.try_send((id, request)).is_err() {

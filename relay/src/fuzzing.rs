@@ -205,6 +205,7 @@ impl World {
         let number = u16::from(program.byte() % 6);
         let key = [program.byte() % 6; 32];
         let hello = Hello {
+            fenced: None,
             cluster_id: [program.byte() % 2; 32],
             number,
             node: program.name(),

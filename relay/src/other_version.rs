@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use raftbank_wire::admission::other_version;
 
-use crate::admission::Refusal;
+use raftbank_api::relay_problem::RelayRefusal;
 
 /// A node tries again at least every two seconds, so after this time it has been stopped or upgraded.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
-/// The latest attempt of a node with another protocol version.
+/// A recent attempt of a node with another protocol version.
 #[derive(Clone, Copy, Debug)]
 pub struct OtherVersion {
     /// Where the node connected from.
@@ -25,13 +25,17 @@ pub struct OtherVersion {
 }
 
 impl OtherVersion {
+    /// Whether another attempt is recorded. The nodes are told of each, so a flood of attempts must not reach them.
+    pub fn is_due(&self, now: Instant) -> bool {
+        now.duration_since(self.seen) >= Duration::from_secs(1)
+    }
+
     /// The answer to a probe, as long as the node may still be running.
-    pub fn refusal(&self, now: Instant) -> Option<Refusal> {
+    pub fn refusal(&self, now: Instant) -> Option<RelayRefusal> {
         if now.duration_since(self.seen) >= REMEMBERED {
             return None;
         }
-        let message = other_version(&format!("a node at {}", self.address), self.version);
-        Some(Refusal { code: "other_version", message })
+        Some(other_version(&format!("a node at {}", self.address), self.version))
     }
 }
 

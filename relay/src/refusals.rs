@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use raftbank_api::{Refused, RefusedNode, printable};
 
-use crate::admission::Refusal;
+use raftbank_api::relay_problem::RelayRefusal;
 
 /// Maximum number of entries. The least recently refused is evicted.
 const KEPT_MAX: usize = 16;
@@ -19,9 +19,9 @@ pub struct Refusals(VecDeque<(RefusedNode, Instant)>);
 
 impl Refusals {
     /// Records a refusal.
-    pub fn add(&mut self, node: &str, refusal: &Refusal, now: Instant) {
+    pub fn add(&mut self, node: &str, refusal: &RelayRefusal, now: Instant) {
         let node = printable(node, NODE_BYTES_MAX);
-        let code = refusal.code;
+        let code = refusal.code();
         let known = self.0.iter().position(|(entry, _)| entry.node == node && entry.refused.code == code);
         let times = known.and_then(|at| self.0.remove(at)).map_or(0, |(entry, _)| entry.times) + 1;
         if self.0.len() >= KEPT_MAX {
@@ -29,7 +29,12 @@ impl Refusals {
         }
         let message = refusal.message.chars().take(MESSAGE_CHARS_MAX).collect();
         self.0.push_back((
-            RefusedNode { node, times, refused: Refused { code: code.to_owned(), message, ago_ms: 0 } },
+            RefusedNode {
+                node,
+                times,
+                reason: refusal.reason.clone(),
+                refused: Refused { code: code.to_owned(), message, ago_ms: 0 },
+            },
             now,
         ));
     }
@@ -52,13 +57,14 @@ impl Refusals {
 
 #[cfg(test)]
 mod tests {
+    use raftbank_api::relay_problem::{Reason, RelayProblem};
     use std::time::Instant;
 
     use super::{KEPT_MAX, Refusals};
-    use crate::admission::Refusal;
+    use raftbank_api::relay_problem::RelayRefusal;
 
-    fn refusal(code: &'static str) -> Refusal {
-        Refusal { code, message: "no".to_owned() }
+    fn refusal(reason: Reason) -> RelayRefusal {
+        RelayRefusal::new(reason, "no")
     }
 
     #[test]
@@ -66,15 +72,15 @@ mod tests {
         let now = Instant::now();
         let mut refusals = Refusals::default();
         for _ in 0..3 {
-            refusals.add("n1", &refusal("other_cluster"), now);
+            refusals.add("n1", &refusal(Reason::Problem(RelayProblem::OtherCluster)), now);
         }
-        refusals.add("n2\n", &refusal("not_a_member"), now);
+        refusals.add("n2\n", &refusal(Reason::Delisted), now);
         let shown = refusals.shown(now);
         assert_eq!((shown.len(), shown[0].times, shown[1].node.as_str()), (2, 3, "n2?"));
         refusals.forget("n1");
         assert_eq!(refusals.shown(now).len(), 1);
         for number in 0..100 {
-            refusals.add(&format!("n{number}"), &refusal("not_a_member"), now);
+            refusals.add(&format!("n{number}"), &refusal(Reason::Delisted), now);
         }
         let shown = refusals.shown(now);
         assert_eq!((shown.len(), shown[KEPT_MAX - 1].node.as_str()), (KEPT_MAX, "n99"));

@@ -27,6 +27,9 @@ pub struct Tap {
 }
 
 impl Tap {
+    /// For [`Tap::fail`]: every request that needs a quorum's read index.
+    pub const QUORUM_CHECKS: &str = "quorum checks";
+
     /// Listens beside a node's socket.
     pub fn start(node: &Path) -> io::Result<Self> {
         let tap = Self {
@@ -113,7 +116,8 @@ impl Tap {
         }
         let (delayed, changed) = &*self.delayed;
         drop(changed.wait_while(lock(delayed), |delayed| *delayed == Some(&name)));
-        lock(&self.failing).iter().find(|(failing, _)| *failing == name).map(|(_, error)| error.clone().into())
+        let fails = |failing: &str| failing == name || (failing == Self::QUORUM_CHECKS && needs_quorum);
+        lock(&self.failing).iter().find(|(failing, _)| fails(failing)).map(|(_, error)| error.clone().into())
     }
 }
 
@@ -123,6 +127,9 @@ fn name_of(command: &Command) -> String {
         Command::Write(raftbank_api::Write { dry_run: Some(_), .. }) => "DryRun".to_owned(),
         Command::Write(raftbank_api::Write { requests: Requests::Many(_), .. }) => "Batch".to_owned(),
         Command::Write(_) => "Write".to_owned(),
+        Command::Read(Query::Index(raftbank_api::IndexQuery::Block { with_entries: false, .. }), _) => {
+            "BlockPrefix".to_owned()
+        }
         Command::Read(Query::State(query), _) => format!("{query:?}"),
         Command::Read(Query::Index(query), _) => format!("{query:?}"),
         Command::Read(Query::Listing(query), _) => format!("{query:?}"),

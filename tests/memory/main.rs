@@ -2,6 +2,7 @@
 //! and peak memory is measured.
 #![allow(clippy::unwrap_used, unsafe_code)]
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -182,7 +183,7 @@ fn frames_between_nodes() {
     // An append with two records, encoded by hand because only consensus can construct one.
     let list = (vec![1_u16, 2], vec![3_u16]);
     let records = vec![(1_u64, 5_u64, None, None), (2, 5, Some(vec![7_u8; 40]), Some(list))];
-    let append = [encode(&(0_u32, 5_u64, 4_u32)), encode(&([0_u64; 4], 0_u32, records))].concat();
+    let append = [encode(&(0_u32, 1_u32, 5_u64, 4_u32)), encode(&([0_u64; 4], 0_u32, records))].concat();
     for bytes in [
         envelope(Body::Forward {
             call,
@@ -230,6 +231,7 @@ fn frames_on_a_socket_and_handshakes() {
     // The handshake between a node and a relay.
     let entry = |number: u16| RosterEntry { number, name: format!("n{number}"), key: [7; 32], votes: true };
     let hello = encode(&Hello {
+        fenced: None,
         cluster_id: [1; 32],
         number: 1,
         node: "n1".into(),
@@ -241,7 +243,7 @@ fn frames_on_a_socket_and_handshakes() {
     assert!(decode::<Hello>(&hello, LIMIT_BYTES).is_ok());
     assert_bounded("hello", &hello, |bytes| drop(decode::<Hello>(bytes, LIMIT_BYTES)));
     for response in
-        [Answer::Welcome { connected: vec![1, 2] }, Answer::Refuse { code: "code".into(), message: "message".into() }]
+        [Answer::Welcome { connected: vec![1, 2] }, Answer::Refuse(RelayRefusal::new(Reason::Other, "message"))]
     {
         assert_bounded("answer", &encode(&response), |bytes| drop(decode::<Answer>(bytes, LIMIT_BYTES)));
     }

@@ -29,6 +29,8 @@ class Cluster:
         self.dir = directory
         self.programs = programs  # used wherever a call names no others
         self.relays = list(relays)
+        # Slower than the defaults, so that a busy machine causes no elections.
+        self.timers = "tick_ms = 10\nheartbeat_ms = 50\nelection_min_ms = 400\nelection_max_ms = 800\n"
         self.node_settings = ""  # appended to the configuration of each new node
         self.nodes: list[str] = []
         self.processes: dict[str, Process] = {}
@@ -72,8 +74,7 @@ class Cluster:
             f'[node]\nid = "{node}"\ndata_dir = "{node}.data"\ngenesis = "genesis.toml"\nkey = "{node}.key"\n'
             f'socket = "{node}.sock"\ngateways = []\n\n'
             f'[relay]\naddresses = {json.dumps(self.relay_addresses())}\nsecret = "relay.secret"\n\n'
-            # Slower than the defaults, so that a busy machine causes no elections.
-            "[timers]\ntick_ms = 10\nheartbeat_ms = 50\nelection_min_ms = 400\nelection_max_ms = 800\n\n"
+            f"[timers]\n{self.timers}\n"
             "[batch]\nrequests_max = 8192\nbytes_max = 1048576\n\n[checkpoints]\ninterval_ms = 100\n\n"
             f'[log]\nlevel = "info"\ndir = ""\n{self.node_settings}'
         )

@@ -21,7 +21,7 @@ use super::{command, in_time, restore};
 pub const CHECK_DISK: &str = "check the disk or network file system: dmesg | tail";
 /// The exception to the advice for a corruption flag.
 pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk was full, the data may be intact \
-                                   (compatibility.md, Flagged as corrupt after a full disk)";
+                                   (migration.md, Flagged as corrupt after a full disk)";
 /// The code for a machine whose nodes run as `raftbankd@` instances.
 pub const OTHER_NODES: &str = "other_nodes";
 const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bundle; bankctl cluster new writes the \

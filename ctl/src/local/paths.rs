@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use raftbank_api::causes::CorruptionCause;
+use raftbank_api::stored_flags::CorruptionCause;
 
 use super::files::{self, FileError, NodeFile};
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raftbank_client::NodeClient;
-use raftbank_frontend::availability::stopped_nodes;
+use raftbank_client::availability::stopped_nodes;
 use serde_json::Value;
 
 use super::files;

@@ -16,8 +16,8 @@ use crate::output::note;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Like the node, this allows for a slow link.
 const PATIENCE_MS: u64 = 30_000;
-/// A leader before 0.9.0 does not say who works, and learns a member's height only now and then. That height is compared
-/// with the leader's own of this long ago.
+/// Until a node has the leader's report, it knows a member's height only from its beacons. That height is compared with
+/// the leader's of this long ago.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Waits until a member works, and until it votes if it is joining. It fails after `limit`, or without one

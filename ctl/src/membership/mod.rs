@@ -11,8 +11,8 @@ mod view;
 use std::time::Duration;
 
 use raftbank_api::{ApiError, FailKind, MemberPart, MemberStatus, StatusReply, WriteOutcome, codes};
+use raftbank_client::replacement::addition_marker;
 use raftbank_client::{NodeClient, request, request_id};
-use raftbank_frontend::replacement::addition_marker;
 use raftbank_ledger::{
     LEARNERS_MAX, MemberChange, MemberKey, MemberKeyError, NodeName, Operation, RequestId, VOTERS_MAX,
 };

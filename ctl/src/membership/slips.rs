@@ -2,8 +2,8 @@
 
 use clap::Args;
 use raftbank_api::MemberPart;
-use raftbank_frontend::replacement::{Seat, overlooked_voters};
-use raftbank_frontend::words::listed;
+use raftbank_client::replacement::{Seat, overlooked_voters};
+use raftbank_client::words::listed;
 use raftbank_ledger::NodeName;
 
 use crate::failure::Failure;

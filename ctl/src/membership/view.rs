@@ -4,7 +4,7 @@
 
 use raftbank_api::{ApiError, StatusReply, codes};
 use raftbank_client::NodeClient;
-use raftbank_frontend::replacement::{Seat, seats};
+use raftbank_client::replacement::{Seat, seats};
 use raftbank_ledger::NodeName;
 
 use crate::failure::Failure;

@@ -2,11 +2,11 @@
 
 use raftbank_api::{ApiError, HELD_ROWS_MAX};
 use raftbank_client::text::visible;
+use raftbank_client::words::{counted, duration};
 use raftbank_client::{Moved, NodeClient};
-use raftbank_frontend::words::{counted, duration};
 use raftbank_ledger::{
-    Account, AccountState, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement,
-    Operation, Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
+    Account, AccountState, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Operation,
+    Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +68,7 @@ pub fn about(operation: &Operation) -> Vec<String> {
         Operation::Asset(asset) => format!("{asset}, {}", counted(asset.decimals(), "decimal")),
         Operation::Reverse { original, memo, .. } => {
             let mut lines = Vec::new();
-            movements(operation, None, |Movement { from, to, amount, .. }| {
+            movements(operation, None, |EntryLine { from, to, amount, .. }| {
                 lines.push(format!("{from} -> {to}  {amount}  refunds {}", original.id));
             });
             if let Some(last) = lines.last_mut() {

@@ -2,19 +2,18 @@
 
 mod balances;
 
-use raftbank_api::causes::without_step_label;
 use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
+use raftbank_client::text::without_step_label;
 use raftbank_client::{AccountAfter, Built, Draft, Execution, Form, WriteOptions, WriteReport, request, with_metadata};
 use raftbank_ledger::{Effect, Operation, Refusal, Request, RequestId};
 
 use crate::args::{DateArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::describe;
 use crate::output::totals::attested;
-use crate::output::{self, Format, note};
+use crate::output::{self, Format, describe, note};
 
 /// The outcome of an id is final.
 const NEW_ID_HINT: &str = "use a new id to try again";

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use raftbank_api::causes::{CorruptionCause, is_failed_index_write};
+use raftbank_api::stored_flags::{CorruptionCause, is_failed_index_write};
 use raftbank_os::file::{read_prefix_from, sync_dir};
 use raftbank_service::Failure;
 
@@ -28,7 +28,7 @@ fn explain(reason: &str, data_dir: &Path) -> String {
         return format!(
             "release 0.3.0 flagged this node as corrupt because it could not write the index, probably on a full \
              disk. The log should be intact: free space, run `raftbankd --verify {dir}`, and if that passes, delete {} \
-             and start the node (compatibility.md, Flagged as corrupt after a full disk)",
+             and start the node (migration.md, Flagged as corrupt after a full disk)",
             file(data_dir).display(),
         );
     }

@@ -21,7 +21,6 @@ use crate::{SOFTWARE, executor};
 
 /// A relay's words are untrusted, and are truncated to this many bytes.
 const NAME_BYTES_MAX: usize = 64;
-const REASON_BYTES_MAX: usize = 200;
 
 /// Fails if this machine has been this member before, or if a relay reports a member that has met it. `genesis` is the
 /// hash of block 0. Relays that cannot be asked are no obstacle, because a new cluster has none yet.
@@ -83,11 +82,11 @@ async fn known_by(inquiry: Inquiry, addresses: Vec<String>) -> Result<Option<Str
     while let Some(verdict) = verdicts.join_next().await {
         match verdict {
             Ok((Verdict::KnownBy(name), _)) => return Ok(Some(name)),
-            Ok((Verdict::Refused(why), address)) if RelayProblem::of(&why) == Some(RelayProblem::OtherVersion) => {
+            Ok((Verdict::Refused(why), address)) if why.problem() == Some(RelayProblem::OtherVersion) => {
                 return Err(Failure::Usage(format!(
                     "nothing was created, because the relay at {address} cannot say whether this member has run \
                      before ({}). First install the same release on every machine",
-                    raftbank_api::printable(&why, REASON_BYTES_MAX)
+                    why
                 )));
             }
             _ => {}

@@ -4,11 +4,11 @@
 //! their beacons, which name their role and term. It sends them no message, so it neither votes nor acknowledges, and
 //! they go on counting the member as down.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftbank_api::consensus::Standing;
-use raftbank_api::fencing::Incumbent;
 use raftbank_api::relay_problem::is_delisted;
 use raftbank_api::survivor::{self, LogEnd};
 use raftbank_api::{NodeRole, RelayConnection};
@@ -109,6 +109,7 @@ pub fn listen_as(config: &Config, keys: &[SignerKey], meta: &Meta, identity: Has
     let name = meta.node.to_string();
     let own = RosterEntry { number: meta.number, name, key: raftbank_channel::public(&keys[0]), votes: false };
     let hello = Hello {
+        fenced: None,
         cluster_id: identity.0,
         number: meta.number,
         node: own.name.clone(),
@@ -200,9 +201,9 @@ impl Probe {
     }
 
     /// Records a relay's latest refusal, unless it names the original of the stopped member.
-    fn on_refusal(&mut self, relay: usize, reason: String) -> Option<Sighting> {
-        if let Some(original) = Incumbent::announced(&reason) {
-            return Some(Sighting::Original { address: raftbank_api::printable(&original.address, NAME_BYTES_MAX) });
+    fn on_refusal(&mut self, relay: usize, reason: RelayRefusal) -> Option<Sighting> {
+        if let Reason::SecondConnection(Some(original)) = reason.reason {
+            return Some(Sighting::Original { address: original.address });
         }
         let address = self.addresses[relay].clone();
         self.heard.refusals.retain(|earlier| earlier.address != address);

@@ -1,6 +1,6 @@
 //! `--repair`: reads every sealed range of a stopped node, and rewrites the damaged ones from its index.
 
-use raftbank_api::causes::CorruptionCause;
+use raftbank_api::stored_flags::CorruptionCause;
 use raftbank_service::{Failure, output};
 use raftbank_store::{
     Damage, Expected, Reader, ScrubPosition, SledReader, SledStore, Store, StoreError, is_index_corrupt,

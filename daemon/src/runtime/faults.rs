@@ -28,7 +28,9 @@ pub fn annotate(reply: &mut NodeReply, paths: &Paths, node: &Node) {
         NodeReply::Status(status) => prepend(&mut status.findings),
         NodeReply::Diagnosis(diagnosis) => prepend(&mut diagnosis.findings),
         NodeReply::Failed(error) if injected::may_cause(error.kind, &error.code) => {
-            injected::mention(&mut error.message, &active(paths, node));
+            let faults = active(paths, node);
+            injected::mention(&mut error.message, &faults);
+            error.names_faults = !faults.is_empty();
         }
         _ => {}
     }
@@ -111,8 +113,7 @@ async fn ask(address: &str, link: &LinkSender, request: RelayRequest) -> NodeRep
 
 fn no_relay(links: &[(String, LinkSender)]) -> ApiError {
     let describe = |(address, link): &(String, LinkSender)| match link.software() {
-        _ if link.takes_requests() => format!("{address} does not respond, or has yet to meet a quorum"),
-        Some(_) => format!("{address} is too old, so run the command on its machine"),
+        Some(_) => format!("{address} does not respond, or has yet to meet a quorum"),
         None => format!("{address} is not connected"),
     };
     let causes = links.iter().map(describe).collect::<Vec<_>>().join("; ");

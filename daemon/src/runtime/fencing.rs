@@ -1,10 +1,10 @@
 //! Performs the node's decisions about copies and forks: stores them, and keeps the relays informed.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use raftbank_api::fencing::Incumbent;
 use raftbank_node::{Event, Fork, Node};
 use raftbank_service::Failure;
 use raftbank_wire::link::LinkEvent;
@@ -97,17 +97,19 @@ impl Fencing {
         Ok(())
     }
 
-    /// Returns what a link's event says about copies. A refusal in favour of another process is reworded, so that the
-    /// link is not taken for a second route of this one.
+    /// Returns what a link's event says about processes that the relay keeps out. A refusal in favour of another process
+    /// gets another reason, so that the link is not taken for a second route of this one.
     pub fn inspect(&mut self, event: &mut LinkEvent) -> Option<Event> {
         match event {
             LinkEvent::Fenced(node) => Some(Event::Fenced(node.clone())),
+            LinkEvent::OtherVersion(version) => Some(Event::OtherVersion(*version)),
             LinkEvent::Refused(reason) => {
-                let incumbent = Incumbent::announced(reason)?;
+                let Reason::SecondConnection(Some(incumbent)) = reason.reason.clone() else { return None };
                 if !self.process.is_other(incumbent.process, Instant::now()) {
                     return None;
                 }
-                *reason = format!("another process serves as this node, at {}", incumbent.address);
+                let message = format!("another process serves as this node, at {}", incumbent.address);
+                *reason = RelayRefusal::new(Reason::Other, message);
                 Some(Event::Incumbent(incumbent))
             }
             _ => None,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
-use raftbank_api::causes::RelayRefusal;
-use raftbank_api::relay_list::{LISTED_MAX, PORTABLE_MAX};
+use raftbank_api::relay_list::{LISTED_MAX, SEEDS_MAX};
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection, RelayListRequest};
 use raftbank_consensus::NodeId;
 use raftbank_node::relay_list::{Configured, Known, RelayAction, RelayPolicy};
@@ -20,7 +20,7 @@ use raftbank_wire::server::Responder;
 use tokio::sync::Semaphore;
 
 use super::old_cluster::OldClusterWatch;
-use super::relays::{connections, roster, shortened};
+use super::relays::roster;
 use crate::data_dir::{RELAYS_NAME, relay_file};
 
 /// Concurrent `ProbeRelays` requests.
@@ -90,7 +90,7 @@ impl Relays {
             }
         }
         self.old_cluster.extend(self.policy.old_relays(), &self.template.secret);
-        let shown_before = std::mem::replace(&mut self.shown, connections(paths));
+        let shown_before = std::mem::replace(&mut self.shown, paths.relays());
         if self.shown != shown_before {
             // A link retries forever, so each reason is logged once.
             for relay in self.shown.iter().filter(|relay| !relay.connected && !shown_before.contains(relay)) {
@@ -118,7 +118,7 @@ impl Relays {
         let reply = self.policy.reply();
         let mut addresses: Vec<String> = reply.list.relays.iter().map(|relay| relay.address.clone()).collect();
         addresses.sort_by_key(|address| !reply.up.contains(address));
-        addresses.truncate(PORTABLE_MAX);
+        addresses.truncate(SEEDS_MAX);
         addresses
     }
 
@@ -172,7 +172,9 @@ impl Relays {
         tokio::spawn(async move {
             let mut problems = Vec::new();
             for answer in asked {
-                problems.push(answer.await.unwrap_or_else(|error| Some(error.to_string())));
+                problems.push(
+                    answer.await.unwrap_or_else(|error| Some(RelayRefusal::new(Reason::Other, error.to_string()))),
+                );
             }
             drop(permit);
             responder.finish(&NodeReply::RelaysProbed { problems });
@@ -180,10 +182,11 @@ impl Relays {
     }
 }
 
-async fn ask(inquiry: Inquiry, address: String) -> Option<String> {
+async fn ask(inquiry: Inquiry, address: String) -> Option<RelayRefusal> {
     match inquiry.ask(&address).await {
         Verdict::Unknown | Verdict::KnownBy(_) => None,
-        Verdict::Refused(why) if RelayRefusal::of(&why) == RelayRefusal::SecondConnection => None,
-        Verdict::Refused(why) | Verdict::Unreachable(why) => Some(shortened(&why)),
+        Verdict::Refused(RelayRefusal { reason: Reason::SecondConnection(_), .. }) => None,
+        Verdict::Refused(refusal) => Some(refusal),
+        Verdict::Unreachable(why) => Some(RelayRefusal::new(Reason::Other, why)),
     }
 }

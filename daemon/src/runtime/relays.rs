@@ -1,6 +1,5 @@
 //! Translates between the relay links and the node: link events come in, the member roster goes out.
 
-use raftbank_api::{RelayConnection, printable};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Member, MemberRole, Members};
 use raftbank_node::driver::Driver;
@@ -9,9 +8,6 @@ use raftbank_proofs::encryption_key;
 use raftbank_wire::admission::{Roster, RosterEntry};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::{PathEvent, Paths};
-
-/// A relay's rejection is untrusted text, and is truncated to this many bytes.
-const REFUSAL_BYTES_MAX: usize = 1_000;
 
 /// Returns the members for the relays. A removed member stays until its removal is signed, which may need its
 /// signature.
@@ -24,17 +20,6 @@ pub fn roster(members: &Members) -> Roster {
         Some(RosterEntry { number, name: member.name.to_string(), key, votes })
     };
     Roster { version: members.version(), members: leaving.chain(members.iter()).filter_map(place).collect() }
-}
-
-/// Returns the connections as `status` shows them.
-pub fn connections(paths: &Paths) -> Vec<RelayConnection> {
-    let shown = |relay: RelayConnection| RelayConnection { refused: relay.refused.as_deref().map(shortened), ..relay };
-    paths.relays().into_iter().map(shown).collect()
-}
-
-/// Makes a relay's words safe to print.
-pub fn shortened(why: &str) -> String {
-    printable(why, REFUSAL_BYTES_MAX)
 }
 
 /// Logs an event of the link to `relay`, and passes it on to the node.

@@ -5,7 +5,6 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use raftbank_api::Finding;
-use raftbank_api::causes::NODE_KEEPS_RUNNING;
 use raftbank_store::{SledReader, StoreError, is_index_corrupt};
 use tokio::sync::mpsc::Sender;
 
@@ -18,6 +17,8 @@ use crate::format;
 use crate::verify::{self, ExpectedCheckpoint, VerifyReport};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Ends the report of damage that the node repairs by itself.
+pub(super) const NODE_KEEPS_RUNNING: &str = "No payment was lost, and the node keeps running";
 const CHECK: &str = "storage.unverified";
 const UNVERIFIED: &str = "this node took its history from existing files, and has not verified all of it yet";
 const RETRY_AFTER: Duration = Duration::from_secs(600);

@@ -161,6 +161,7 @@ fn close_disk(disk: Disk, result: &Result<NodeExit, Failure>) -> Result<(), Fail
 /// How the node introduces itself to the relays.
 fn hello(config: &Config, meta: &Meta, node: &Node) -> Hello {
     Hello {
+        fenced: None,
         cluster_id: node.cluster().0,
         number: meta.number,
         node: config.node.id.to_string(),

@@ -1,6 +1,5 @@
 //! The chain's blocks and requests, its assets, and the cluster's status.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::Json;
@@ -9,11 +8,10 @@ use axum::response::Response;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, RequestBody, StatusBody};
 use raftbank_client::ledger::{Entry, Outcome};
+use raftbank_client::payment::{Summary, retain_lines_of};
 use raftbank_client::{ApiError, Calendar, NodeClient, check_height};
-use raftbank_frontend::payment::{PaymentSummaryBody, RequestWithPayment, Summary, retain_lines_of};
 use serde::{Deserialize, Serialize};
-use utoipa::openapi::{Ref, RefOr, Schema};
-use utoipa::{IntoParams, PartialSchema, ToSchema};
+use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -24,7 +22,6 @@ use super::paging::limit;
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
-use crate::freshness::MaybeStale;
 use crate::problem::Problem;
 
 /// The default and the maximum number of blocks in a page.
@@ -125,7 +122,7 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 /// refunds. A token that is restricted to accounts gets only the steps and legs that touch them, and neither author nor
 /// metadata of a control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "The request and its outcome.", body = RequestSchema), Lookups))]
+    responses((status = 200, description = "The request and its outcome.", body = RequestBody), Lookups))]
 async fn request(State(app): State<Arc<App>>, caller: Caller, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress, freshness) = shown_now(&app, &caller, &id).await?;
     let client = caller.client().reading(freshness);
@@ -133,17 +130,11 @@ async fn request(State(app): State<Arc<App>>, caller: Caller, Segment(id): Segme
     let mut lines = visible_lines(&caller, &row);
     retain_lines_of(&id, &row.entry.request.id, &mut lines);
     let summary = Summary::of(&row.entry, &lines, &progress, calendar.today());
-    let mut body = RequestWithPayment::new(&shown, &summary, &calendar);
-    let is_refused = body.request.entry.operation.failure.is_some();
+    let mut body = RequestBody::with_payment(&shown, &summary, &calendar);
+    let is_refused = body.entry.operation.failure.is_some();
     let lines = if is_refused { row.lines() } else { Vec::new() };
-    caller.token.rights.redact_request(&mut body.request, caller.wrote(&shown.found), &lines);
-    let body = MaybeStale { body, stale: freshness.is_stale() };
-    let Some(author) = shown.hold.and_then(|hold| hold.pending.not_by) else { return Ok(json(&body, None)) };
-    // The hold's released type cannot gain a field.
-    let mut body = serde_json::to_value(body).expect("it is JSON");
-    if let Some(hold) = body.get_mut("hold") {
-        hold["not_by"] = author.as_str().into();
-    }
+    caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found), &lines);
+    body.stale = freshness.is_stale().then_some(true);
     Ok(json(&body, None))
 }
 
@@ -155,36 +146,6 @@ async fn calendar_for(client: &NodeClient, entry: &Entry) -> Result<Calendar, Ap
         Ok(utc)
     } else {
         client.calendar().await
-    }
-}
-
-/// Describes [`RequestWithPayment`] as the released schema with one more field, so that generated types keep their names.
-struct RequestSchema;
-
-impl PartialSchema for RequestSchema {
-    fn schema() -> RefOr<Schema> {
-        let mut schema = RequestBody::schema();
-        let RefOr::T(Schema::AllOf(parts)) = &mut schema else { unreachable!("it has a flattened field") };
-        let Some(RefOr::T(Schema::Object(own))) = parts.items.last_mut() else {
-            unreachable!("its own fields are last")
-        };
-        let mut payment = Ref::from_schema_name(PaymentSummaryBody::name());
-        "The payment's amount, state and refunds; absent if the request has no amount."
-            .clone_into(&mut payment.description);
-        own.properties.insert("payment".to_owned(), payment.into());
-        schema
-    }
-}
-
-impl ToSchema for RequestSchema {
-    fn name() -> Cow<'static, str> {
-        RequestBody::name()
-    }
-
-    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-        RequestBody::schemas(schemas);
-        schemas.push((PaymentSummaryBody::name().into(), PaymentSummaryBody::schema()));
-        PaymentSummaryBody::schemas(schemas);
     }
 }
 

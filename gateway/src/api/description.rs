@@ -26,8 +26,6 @@ const LINK: &str = "Opens the receipt in the gateway's verifier, without a login
     set. `null` if the receipt or its request is too long for a link.";
 const HISTORY: &str = "The keys file with every change of voters, and with the gateway's witnesses. `null` until the \
     gateway has read it after its start or a change of the members: retry.";
-const HOLD_METADATA: &str = "The metadata of the request that placed the hold, if it has any. Only in \
-    `GET /v1/holds/{id}`, and in the event that ends the hold.";
 const STALE: &str = "Present and true if no quorum has confirmed this answer, so later changes may be missing.";
 
 /// The part of the document that belongs to no route.
@@ -105,17 +103,11 @@ pub fn document(description: &OpenApi) -> String {
         property["x-extensible-enum"] = values.split(' ').collect();
     }
     schemas["WrittenBody"]["properties"]["outcome"]["enum"] = json!(["committed"]);
-    // The gateway adds these to bodies of `raftbank-client`, whose released types cannot grow.
+    // Only the gateway knows these, so the bodies that it shares with `bankctl` lack them.
     for (schema, field, description) in [("ReceiptBody", "link", LINK), ("KeysBody", "history", HISTORY)] {
         schemas[schema]["properties"][field] = json!({ "type": ["string", "null"], "description": description });
     }
-    schemas["HoldBody"]["properties"]["metadata"] =
-        json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": HOLD_METADATA });
-    schemas["HeldBody"]["properties"]["not_by"] = schemas["HoldBody"]["properties"]["not_by"].clone();
-    for object in ["/KeysBody", "/RequestBody/allOf/1"] {
-        let object = schemas.pointer_mut(object).expect("the schema exists");
-        object["properties"]["stale"] = json!({ "type": "boolean", "description": STALE });
-    }
+    schemas["KeysBody"]["properties"]["stale"] = json!({ "type": "boolean", "description": STALE });
     generators::simplify(schemas);
     // JSON Schema counts characters, so `maxLength` is only an upper bound.
     for schema in ["Transfer", "Row", "LinkedLeg", "Cash", "Reversal", "NewHold", "Posting"] {

@@ -1,6 +1,5 @@
 //! Holds: funds are reserved first, and captured, adjusted or released later.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
@@ -124,15 +123,6 @@ pub struct HoldsPage {
     pub next: Option<String>,
 }
 
-/// Adds `metadata` to a body whose released type cannot gain a field.
-#[derive(Serialize)]
-struct HoldWithMetadata {
-    #[serde(flatten)]
-    hold: HoldBody,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    metadata: Option<BTreeMap<String, String>>,
-}
-
 /// Create a hold.
 ///
 /// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
@@ -171,10 +161,10 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
 #[utoipa::path(get, path = "/v1/holds/{id}", tag = "holds",
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The hold.", body = HoldBody), Lookups))]
-async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldWithMetadata>, Problem> {
+async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldBody>, Problem> {
     let id = request_id(&id)?;
     let (hold, metadata) = caller.current_hold(&id).await?;
-    Ok(Json(HoldWithMetadata { hold: HoldBody::new(&id, &hold), metadata: pairs(&metadata) }))
+    Ok(Json(HoldBody { metadata: pairs(&metadata), ..HoldBody::new(&id, &hold) }))
 }
 
 /// One page of the open holds that the caller may see, after a cursor.

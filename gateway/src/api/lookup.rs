@@ -4,10 +4,10 @@
 
 use raftbank_client::api::{FailKind, codes};
 use raftbank_client::ledger::{EntryLine, Outcome, Pending, Request, RequestId};
+use raftbank_client::payment::Progress;
 use raftbank_client::{
     ApiError, Consistency, Found, Moved, NodeClient, PaymentDetails, RequestDetails, Shown, request_id,
 };
-use raftbank_frontend::payment::Progress;
 
 use crate::app::App;
 use crate::caller::Caller;

@@ -20,7 +20,6 @@ use super::query::{flag, only};
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
-use crate::freshness::MaybeStale;
 use crate::problem::Problem;
 use crate::witness::Witnessed;
 
@@ -215,6 +214,8 @@ struct KeysWithHistory {
     #[serde(flatten)]
     current: KeysBody,
     history: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    stale: bool,
 }
 
 /// Get the voters' public keys.
@@ -223,14 +224,14 @@ struct KeysWithHistory {
 /// only today's voters. Store `history`, which also verifies the proofs from before a change of voters.
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
     responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
-async fn keys(State(app): State<Arc<App>>, caller: Caller) -> Result<Json<MaybeStale<KeysWithHistory>>, Problem> {
+async fn keys(State(app): State<Arc<App>>, caller: Caller) -> Result<Json<KeysWithHistory>, Problem> {
     let freshness = app.try_catch_up().await;
     let status = caller.client().status().await?;
     let current = KeysBody::from(&keys_of(&status)?);
     // The other fields do not depend on it, so its absence is no error.
     let is_ready = status.change_under_way || app.keys.reach(status.members_version).await;
     let history = app.keys.file(&app.witnesses).ok().filter(|_| is_ready);
-    Ok(Json(MaybeStale { body: KeysWithHistory { current, history }, stale: freshness.is_stale() }))
+    Ok(Json(KeysWithHistory { current, history, stale: freshness.is_stale() }))
 }
 
 /// A witnessed checkpoint that covers this block, and whose blocks the node has.

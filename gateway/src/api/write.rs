@@ -180,9 +180,10 @@ impl<'a> Write<'a> {
 
     /// A write that refers to another one by id does not reveal that one's accounts to a token without access to them.
     fn visible(&self, culprit: Culprit) -> Culprit {
-        let is_by_id = match &self.request.operation {
-            Operation::Transaction(all) => culprit.step.and_then(|step| all.steps.get(step)).is_none_or(is_by_id),
-            single => matches!(single, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. }),
+        let steps = self.request.steps();
+        let is_by_id = match culprit.step.and_then(|step| steps.get(step)) {
+            Some(step) => is_by_id(step),
+            None => self.request.transaction().is_some() || steps.iter().any(is_by_id),
         };
         let account = culprit.account.filter(|account| !is_by_id || self.caller.token.rights.sees(account));
         let step = if self.form == Form::Transaction { culprit.step } else { None };

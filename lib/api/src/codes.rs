@@ -37,7 +37,6 @@ pub const NO_LEADER: &str = "no_leader";
 pub const NO_MAJORITY_LEFT: &str = "no_majority_left";
 pub const NO_MOVEMENTS: &str = "no_movements";
 pub const NO_VOTE: &str = "no_vote";
-pub const NOT_A_MEMBER: &str = "not_a_member";
 pub const NOT_CONFIGURED: &str = "not_configured";
 pub const NOT_EMPTY: &str = "not_empty";
 pub const NOT_INSTALLED: &str = "not_installed";

@@ -3,25 +3,13 @@
 use crate::member_health::LeaderReport;
 use serde::{Deserialize, Serialize};
 
-use crate::causes::{UNLINKED, unlinked_voters};
-use crate::{NodeRole, StatusReply};
+use crate::NodeRole;
 
 /// The number of records in [`ConsensusView::log`], unless the log is shorter.
 pub const LOG_RECORDS_MAX: u64 = 8;
 
 /// The finding about voters that a node hears, but that cannot work with its leader.
 pub const CHECK_LINK: &str = "cluster.link";
-
-/// The message of [`CHECK_LINK`]. A status cannot gain a field, so [`is_unlinked`] reads the names back from it.
-pub fn describe_unlinked(voters: &[&str]) -> String {
-    format!("{UNLINKED}{}", voters.join(", "))
-}
-
-/// Whether a status names this voter in its finding [`CHECK_LINK`].
-pub fn is_unlinked(status: &StatusReply, voter: &str) -> bool {
-    let finding = status.findings.iter().find(|finding| finding.check == CHECK_LINK);
-    finding.is_some_and(|finding| unlinked_voters(finding).contains(&voter))
-}
 
 /// A node's vote, the end of its log, and what it hears from the other members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Finding;
+use crate::relay_problem::RelayRefusal;
 
 /// A node's health.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +44,7 @@ pub struct RelayConnection {
     /// Whether the node is admitted and still connected.
     pub connected: bool,
     /// Why the relay refuses the node or, if connected, why it cannot serve the current members.
-    pub refused: Option<String>,
+    pub refused: Option<RelayRefusal>,
 }
 
 /// Sync latency of the data directory.
@@ -85,7 +86,7 @@ pub struct MemberDiagnosis {
     pub height: u64,
     /// Its clock minus the responding node's, in milliseconds; `None` if it has not been heard from.
     pub clock_offset_ms: Option<i64>,
-    /// Its reported name and version; `None` if it reported none, as older versions do.
+    /// Its reported name and version; `None` if it reported none.
     pub software: Option<String>,
     /// Milliseconds since it was last heard from; `None` if not since this node started.
     pub heard_ms: Option<u64>,

@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// Begins the finding about a lost quorum, because one node alone cannot tell which of the two is true.
+pub const STALLED_OR_CUT_OFF: &str = "the cluster is stalled or is running without this node";
+
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Level {
@@ -38,12 +41,17 @@ pub struct Finding {
     pub message: String,
     /// How to fix it.
     pub remedy: Option<String>,
+    /// The members that it blames, such as those that are missing.
+    pub members: Vec<String>,
+    /// The end of the remedy, if a standby can replace a voter that is missing.
+    pub takeover: Option<String>,
 }
 
 impl Finding {
     /// A passed check.
     pub fn ok(check: &str, message: impl Into<String>) -> Self {
-        Self { check: check.to_owned(), level: Level::Ok, message: message.into(), remedy: None }
+        let message = message.into();
+        Self { check: check.to_owned(), level: Level::Ok, message, remedy: None, members: Vec::new(), takeover: None }
     }
 
     /// A finding that needs no action.
@@ -59,5 +67,16 @@ impl Finding {
     /// A finding that requires action.
     pub fn problem(check: &str, message: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { level: Level::Problem, ..Self::warning(check, message, remedy) }
+    }
+
+    /// Sets the members that it blames.
+    #[must_use]
+    pub fn about<'a>(self, members: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { members: members.into_iter().map(str::to_owned).collect(), ..self }
+    }
+
+    /// Whether it is the result of this check, and blames this member.
+    pub fn blames(&self, check: &str, member: &str) -> bool {
+        self.check == check && self.members.iter().any(|blamed| blamed == member)
     }
 }

@@ -70,4 +70,6 @@ pub struct VerifiedReply {
     pub uncommitted: u64,
     /// Why verification failed.
     pub problem: Option<String>,
+    /// The only problem was damage that the node has repaired by itself.
+    pub is_repaired: bool,
 }

@@ -1,6 +1,6 @@
 //! Describes injected network faults, in the same words for `status`, `doctor` and errors.
 
-use crate::{FailKind, Finding, LinkReply, PartitionReply, causes, codes, printable};
+use crate::{FailKind, Finding, LinkReply, PartitionReply, codes, printable};
 
 /// The name of their findings.
 pub const CHECK: &str = "relay.faults";
@@ -31,12 +31,10 @@ pub fn may_cause(kind: FailKind, code: &str) -> bool {
     matches!(kind, FailKind::Refused | FailKind::NotExecuted | FailKind::Unknown) && NETWORK_ERROR_CODES.contains(&code)
 }
 
-/// Appends the faults that an error message does not name yet.
+/// Appends the faults to an error message.
 pub fn mention(message: &mut String, faults: &[Finding]) {
     for fault in faults {
-        if !causes::mentions_fault(message, fault) {
-            *message += &format!("; {}", fault.message);
-        }
+        *message += &format!("; {}", fault.message);
     }
 }
 

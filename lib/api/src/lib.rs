@@ -8,7 +8,6 @@
 
 mod account_page;
 pub mod catch_up;
-pub mod causes;
 pub mod codes;
 pub mod consensus;
 mod diagnosis;
@@ -30,10 +29,10 @@ mod report;
 mod request;
 mod search;
 pub mod settings;
-pub mod software;
 mod state;
 mod status;
 mod storage;
+pub mod stored_flags;
 pub mod survivor;
 mod tags;
 mod turnover;
@@ -47,15 +46,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::causes::THIS_NODE;
-
 pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, Patterns};
 pub use diagnosis::{
     Diagnosis, Dropped, FolderFigures, MemberDiagnosis, Refused, RelayConnection, SOFTWARE_BYTES_MAX, SyncFigures,
     printable,
 };
 pub use execute::{ExecutedReply, FactsQuery, FactsReply};
-pub use finding::{Finding, Level};
+pub use finding::{Finding, Level, STALLED_OR_CUT_OFF};
 pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow, IdRow, IdsReply};
 pub use history::{BalanceAtReply, MovementRow, VerifiedReply, When};
 pub use lookup::{
@@ -167,6 +164,23 @@ pub struct ApiError {
     pub code: String,
     /// Human-readable cause and remedy.
     pub message: String,
+    /// What went wrong, where the code covers several cases that need different advice.
+    pub cause: Option<ErrorCause>,
+    /// Whether the message already names the injected faults that may have caused it.
+    pub names_faults: bool,
+}
+
+/// See [`ApiError::cause`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ErrorCause {
+    /// No quorum has responded, so waiting longer is unlikely to help.
+    NoQuorum,
+    /// The node is behind. The code `lagging` is also used for a client that reads too slowly.
+    NodeBehind,
+    /// No relay is reachable.
+    NoRelay,
+    /// A refund must name one of the payment's steps.
+    StepNeeded,
 }
 
 impl ApiError {
@@ -178,13 +192,19 @@ impl ApiError {
         if height >= height_min {
             return Ok(());
         }
-        let message = format!("{THIS_NODE} is behind: it is at block {height}, but block {height_min} is required");
-        Err(Self::new(FailKind::NotExecuted, "lagging", message))
+        let message = format!("this node is behind: it is at block {height}, but block {height_min} is required");
+        Err(Self::new(FailKind::NotExecuted, "lagging", message).caused_by(ErrorCause::NodeBehind))
     }
 
     /// Creates an error.
     pub fn new(kind: FailKind, code: &str, message: impl Into<String>) -> Self {
-        Self { kind, code: code.to_owned(), message: message.into() }
+        Self { kind, code: code.to_owned(), message: message.into(), cause: None, names_faults: false }
+    }
+
+    /// Sets its cause.
+    #[must_use]
+    pub fn caused_by(self, cause: ErrorCause) -> Self {
+        Self { cause: Some(cause), ..self }
     }
 
     /// Whether the daemon is shutting down. A retry may reach its successor on the same socket.

@@ -231,6 +231,8 @@ pub struct RefusedNode {
     pub node: String,
     /// Number of consecutive refusals for this reason.
     pub times: u64,
-    /// The reason and the time of the latest occurrence.
+    /// That reason.
+    pub reason: crate::relay_problem::Reason,
+    /// Its code and message, and the time of the latest occurrence.
     pub refused: Refused,
 }

@@ -11,8 +11,8 @@ use crate::RelayConnection;
 
 /// The most relays in a list or a configuration. Seven voters need four, and more while members are replaced.
 pub const LISTED_MAX: usize = 8;
-/// The most relays in a file that 0.4.0 must be able to read: a configuration, a bundle or a join file.
-pub const PORTABLE_MAX: usize = 3;
+/// The most relays that `bankctl` writes into a configuration, a bundle or a join file. The node learns the rest.
+pub const SEEDS_MAX: usize = 3;
 /// The error code for an edit of a list that has changed since it was read.
 pub const RELAYS_CHANGED: &str = "relays_changed";
 /// The finding that a member may still depend on a relay that the cluster is leaving.
@@ -22,7 +22,6 @@ pub const SPLIT: &str = "cluster.split";
 /// The most [`OldRelay`]s that a node remembers.
 pub const OLD_RELAYS_MAX: usize = 2 * LISTED_MAX;
 /// The extension of the file, beside a node's configuration, that names the `relay.addresses` which `bankctl` wrote.
-/// It is no key of the configuration, because 0.5.0 would refuse that after a rollback.
 pub const SEEDS_EXTENSION: &str = "seeds";
 
 /// Versions from here on descend from a confirmed list. 0.5.0 gives an edit the Unix time in milliseconds, or the next

@@ -1,6 +1,72 @@
-//! Relay problems that need an operator.
+//! Why a relay does not serve a node, and what an operator can do about it.
 
-use crate::causes::{RelayRefusal, phrase_of};
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::fencing::{ADDRESS_BYTES_MAX, Incumbent};
+use crate::printable;
+
+/// The longest message of a relay that is shown.
+const MESSAGE_BYTES_MAX: usize = 1_000;
+
+/// Why a relay does not serve a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Error)]
+#[error("{message}")]
+pub struct RelayRefusal {
+    /// The reason, for programs.
+    pub reason: Reason,
+    /// The reason, for operators.
+    pub message: String,
+}
+
+/// The kinds of [`RelayRefusal`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reason {
+    /// An operator must repair the relay or the node's configuration.
+    Problem(RelayProblem),
+    /// The relay has dropped the node from a member list that is at least as new as the node's own.
+    Delisted,
+    /// The relay's configuration does not allow the node's name.
+    NotAllowed,
+    /// The relay already serves this member, by another route or as a clone. It names the process if that is in service.
+    SecondConnection(Option<Incumbent>),
+    /// Any other reason.
+    Other,
+}
+
+impl RelayRefusal {
+    /// Creates one.
+    pub fn new(reason: Reason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
+    }
+
+    /// The problem, if it is one that needs an operator.
+    pub fn problem(&self) -> Option<RelayProblem> {
+        if let Reason::Problem(problem) = self.reason { Some(problem) } else { None }
+    }
+
+    /// Its code in a relay's diagnosis.
+    pub fn code(&self) -> &'static str {
+        match self.reason {
+            Reason::Problem(RelayProblem::OtherCluster) => "other_cluster",
+            Reason::Problem(RelayProblem::OtherVersion) => "other_version",
+            Reason::Problem(RelayProblem::StaleMembers) | Reason::Delisted => "not_a_member",
+            Reason::NotAllowed => "other_members",
+            Reason::SecondConnection(_) => "already_connected",
+            Reason::Problem(RelayProblem::WrongSecret) | Reason::Other => "refused",
+        }
+    }
+
+    /// Makes the words of a relay, which is not trusted, safe to print.
+    #[must_use]
+    pub fn sanitized(mut self) -> Self {
+        self.message = printable(&self.message, MESSAGE_BYTES_MAX);
+        if let Reason::SecondConnection(Some(incumbent)) = &mut self.reason {
+            incumbent.address = printable(&incumbent.address, ADDRESS_BYTES_MAX);
+        }
+        self
+    }
+}
 
 /// The command that resets a relay's member list.
 const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd (on the relay's machine; the \
@@ -14,16 +80,14 @@ pub const TWO_CLUSTERS: &str = "stop nothing until you know which cluster is pro
 /// Whether a relay has dropped this node from its member list. A relay takes that list from a quorum, and a removed
 /// voter stays on it until the removal is signed. The node is then cut off, so this is how it learns of the signatures.
 pub fn is_delisted(relays: &[crate::RelayConnection]) -> bool {
-    relays
-        .iter()
-        .filter_map(|relay| relay.refused.as_deref())
-        .any(|why| RelayRefusal::of(why) == RelayRefusal::Delisted)
+    relays.iter().filter_map(|relay| relay.refused.as_ref()).any(|refusal| refusal.reason == Reason::Delisted)
 }
 
 /// The first relay that has refused for this problem, and its message.
 pub fn refusal_for(relays: &[crate::RelayConnection], problem: RelayProblem) -> Option<(&str, &str)> {
-    let mut refusals = relays.iter().filter_map(|relay| Some((relay.address.as_str(), relay.refused.as_deref()?)));
-    refusals.find(|(_, why)| RelayProblem::of(why) == Some(problem))
+    let mut refusals = relays.iter().filter_map(|relay| Some((relay.address.as_str(), relay.refused.as_ref()?)));
+    let (address, refusal) = refusals.find(|(_, refusal)| refusal.problem() == Some(problem))?;
+    Some((address, &refusal.message))
 }
 
 /// The advice for a delisted node. A relay admits a removed voter until its removal is signed, but it is not trusted.
@@ -31,8 +95,8 @@ pub const IF_REMOVED: &str = "run bankctl member on a current member. If it show
                               change, stop this node and its relay with systemctl disable --now and their unit names. \
                               If it lists this node, compare the key with raftbankd --key";
 
-/// Why a relay does not serve a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A [`Reason`] that needs an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RelayProblem {
     /// The relay has another cluster identity than the node, as after a restore or `--refound`.
     OtherCluster,
@@ -48,17 +112,15 @@ impl RelayProblem {
     /// All problems, most severe first.
     pub const ALL: [Self; 4] = [Self::OtherCluster, Self::OtherVersion, Self::StaleMembers, Self::WrongSecret];
 
-    /// The problem that a message describes.
-    pub fn of(message: &str) -> Option<Self> {
-        match RelayRefusal::of(message) {
-            RelayRefusal::Problem(problem) => Some(problem),
-            _ => None,
-        }
-    }
-
-    /// The message for this problem, which [`RelayProblem::of`] recognises.
-    pub fn message(self, detail: &str) -> String {
-        format!("{}: {detail}", phrase_of(self))
+    /// The refusal for this problem.
+    pub fn refusal(self, detail: &str) -> RelayRefusal {
+        let problem = match self {
+            Self::OtherCluster => "this relay serves another bank",
+            Self::StaleMembers => "this relay missed member changes",
+            Self::WrongSecret => "this relay has another secret (relay.secret), or is no raftbank relay",
+            Self::OtherVersion => "two different releases are running",
+        };
+        RelayRefusal::new(Reason::Problem(self), format!("{problem}: {detail}"))
     }
 
     /// The name of its finding.
@@ -80,9 +142,9 @@ impl RelayProblem {
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
             Self::OtherVersion => {
-                "install the same release on every machine, and restart its services (installation.md, \
-                                   Upgrade). Until then, the other release's members may be running unseen, so do not \
-                                   recover the cluster"
+                "finish the upgrade: install the same release on every machine, and restart its services \
+                 (installation.md, Upgrade). Until then, the other release's members may be running unseen, so do not \
+                 recover the cluster"
                     .to_owned()
             }
             // A restored cluster has a new secret too, and may have taken over the relay's address.
@@ -105,15 +167,5 @@ mod tests {
             let remedy = problem.remedy();
             assert!(remedy.split_once(change).is_some_and(|(before, _)| before.contains(TWO_CLUSTERS)), "{remedy}");
         }
-    }
-
-    #[test]
-    fn a_problem_is_recognised_by_its_message() {
-        for problem in RelayProblem::ALL {
-            assert_eq!(RelayProblem::of(&problem.message("why")), Some(problem));
-        }
-        let released = "this relay serves another bank: compare the genesis.toml of all nodes, engine and salt too";
-        assert_eq!(RelayProblem::of(released), Some(RelayProblem::OtherCluster));
-        assert_eq!(RelayProblem::of("n2 is connected already"), None);
     }
 }

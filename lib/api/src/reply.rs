@@ -163,7 +163,7 @@ pub enum NodeReply {
     /// The result of probing relays.
     RelaysProbed {
         /// For each address, why it does not work.
-        problems: Vec<Option<String>>,
+        problems: Vec<Option<crate::relay_problem::RelayRefusal>>,
     },
 }
 

@@ -42,6 +42,9 @@ mod write;
 use async_recursion::async_recursion as boxed;
 
 pub use cluster::node::{Blocks, Events};
+// What `bankctl` and the gateway share. It may change in any release.
+#[doc(hidden)]
+pub use cluster::{availability, faults, members, replacement, supervisor};
 pub use input::names::{account, request_id};
 pub use input::request::{request, with_metadata};
 pub use input::when::{Calendar, Span};
@@ -49,13 +52,16 @@ pub use input::{money, when};
 pub use output::journal::JournalFormat;
 pub use output::json_writer::{JsonStyle, JsonWriter};
 pub use output::{bodies, journal, text};
+#[doc(hidden)]
+pub use output::{payment, words};
 pub use raftbank_api as api;
 pub use raftbank_api::{ApiError, Consistency, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
+pub use raftbank_ledger::Form;
 pub use raftbank_query::{
-    Around, Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, RefundablePart, Report,
-    ReportPrefix, STALE_FACTS, Search, annotated, check_height, headline_amounts, is_refunded_in_full, main_line,
-    matches_search, mistaken_height, principal_lines,
+    Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, RefundablePart, Report,
+    ReportPrefix, STALE_FACTS, Search, annotated, check_height, headline_amounts, main_line, matches_search,
+    mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::ScannedAccount;
@@ -74,11 +80,9 @@ pub use read::reports::{
 pub use read::search::SearchPage;
 pub use read::shown::{RequestDetails, Returned, Shown};
 pub use read::totals::{TotalsAt, attest, prefix};
-pub use read::turnover::{TurnoverPage, TurnoverReport, TurnoverRow};
+pub use read::turnover::{TurnoverPage, TurnoverReport, TurnoverRow, count_accounts};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
-pub use write::{
-    Built, Culprit, Draft, DryRun, Execution, Form, Prepared, StepError, WriteOptions, WriteReport, far_date,
-};
+pub use write::{Built, Culprit, Draft, DryRun, Execution, Prepared, StepError, WriteOptions, WriteReport, far_date};
 
 /// A client for one or more nodes.
 pub type NodeClient = Client<api::NodeRequest>;

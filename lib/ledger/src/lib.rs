@@ -57,13 +57,13 @@ pub use money::ledger::{
 };
 pub use money::lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};
 pub use money::local_date::LocalDate;
-pub use money::movement::{Movement, accounts_named, movements, postings};
+pub use money::movement::{accounts_named, movements, postings};
 pub use money::outcome::{Outcome, Refusal};
 pub use money::refunds::{Covered, Drawn, Returned, returned_key};
 pub use money::registry::account_key;
 pub use money::remainder::Remainder;
 pub use money::request::{
-    AmountLimit, Effect, Failure, HoldShare, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, Line, MEMO_BYTES_MAX,
+    AmountLimit, Effect, Failure, Form, HoldShare, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, MEMO_BYTES_MAX,
     METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, RefundBalance,
     RefundCap, Refundable, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, Step, TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX,
     Transaction, VALUE_BYTES_MAX,

@@ -54,6 +54,8 @@ pub enum Event {
     Incumbent(Incumbent),
     /// A relay reports a fenced copy of a member.
     Fenced(FencedNode),
+    /// A relay has refused a node that uses this protocol version.
+    OtherVersion(u16),
     /// A client request. The node responds with one or more `Action::Reply` that carry the same token.
     Request {
         /// Chosen by the runtime, and never reused.

@@ -50,6 +50,7 @@ impl Node {
             Event::Link(change) => self.link_changed(change),
             Event::Incumbent(incumbent) => self.incumbent_found(incumbent),
             Event::Fenced(copy) => self.fencing.record_copy(copy, &self.cx),
+            Event::OtherVersion(version) => self.health.other_version = Some((version, self.cx.now_ms())),
             Event::Request { token, request } => self.client_request(token, request),
             Event::ClientGone { token } => {
                 self.watchers.forget(token, &mut self.cx);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ExecutedReply, HeldRow};
 use raftbank_ledger::{
-    Account, Day, Entry, Money, Operation, Outcome, Pending, Refusal, RequestId, State, Step, accounts_named,
+    Account, Day, Entry, Money, Operation, Outcome, Pending, Refusal, Request, RequestId, State, Step, accounts_named,
 };
 
 use crate::facts::Finder;
@@ -27,7 +27,7 @@ pub fn from_memory(reply: &mut ExecutedReply, state: &State, today: impl FnOnce(
         }
         reply.detail = match refusal {
             Refusal::UnknownAccount => missing_accounts(operation, state),
-            Refusal::InsufficientFunds => available(operation, state),
+            Refusal::InsufficientFunds => available(&entry.request, state),
             _ => None,
         };
         return exceeded_payment(&entry).is_none();
@@ -96,26 +96,21 @@ fn missing_accounts(operation: &Operation, state: &State) -> Option<String> {
     (!missing.is_empty()).then(|| Vec::from_iter(missing).join(", "))
 }
 
-fn available(operation: &Operation, state: &State) -> Option<String> {
+fn available(request: &Request, state: &State) -> Option<String> {
     let has = |name: &Account, may_overdraw: bool, least: i128| {
         let account = state.account(name)?;
         let overdraft = if may_overdraw { account.overdraft().into() } else { 0 };
         let units = account.balance.saturating_add(overdraft).saturating_sub(state.pendings().held(name));
         Some(format!("{name} has {}", account.asset.tell(units.max(least))))
     };
-    let funds = match operation {
-        Operation::Transfer { from, .. } | Operation::Pending { from, .. } | Operation::Debit { account: from, .. } => {
-            has(from, true, i128::MIN)?
+    // After other steps, the current balances would not be those that the step found.
+    let funds = match &request.steps()[..] {
+        [Step::Transfer(leg) | Step::Hold { leg, .. }] => has(&leg.from, true, i128::MIN)?,
+        [Step::Adjust { hold, .. }] => has(&state.pendings().get(hold)?.from, true, i128::MIN)?,
+        [Step::Draw { from, .. }] => {
+            let each = from.iter().map(|source| has(source, Some(source) == from.last(), 0));
+            each.collect::<Option<Vec<_>>>()?.join(", ")
         }
-        // After other steps, the current balances would not be those that the step found.
-        Operation::Transaction(transaction) => match &transaction.steps[..] {
-            [Step::Adjust { hold, .. }] => has(&state.pendings().get(hold)?.from, true, i128::MIN)?,
-            [Step::Draw { from, .. }] => {
-                let each = from.iter().map(|source| has(source, Some(source) == from.last(), 0));
-                each.collect::<Option<Vec<_>>>()?.join(", ")
-            }
-            _ => return None,
-        },
         _ => return None,
     };
     Some(format!("{funds} available"))

@@ -76,15 +76,6 @@ pub fn are_funders_repaid(parts: &[PaidPart<'_>]) -> bool {
     parts.iter().all(|part| part.left == 0 || !is_funder(part.from))
 }
 
-/// Whether the accounts that funded a payment got everything back. Each tuple has a movement's payer and payee, what it
-/// moved, and what is left of that to refund.
-// The client library has released this signature. Our own code calls `are_funders_repaid`.
-pub fn is_refunded_in_full(parts: &[([&Account; 2], u64, u64)]) -> bool {
-    are_funders_repaid(
-        &parts.iter().map(|&([from, to], paid, left)| PaidPart { from, to, paid, left }).collect::<Vec<_>>(),
-    )
-}
-
 /// For each part, what went back to an account that funded the payment.
 pub(crate) fn returned_to_funders(parts: &[PaidPart<'_>]) -> impl Iterator<Item = u64> {
     let is_funder = funders(parts);

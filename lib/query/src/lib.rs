@@ -55,9 +55,7 @@ pub use self::day::listed_day;
 pub use self::decimal::Decimal;
 pub use self::error::Error;
 pub use self::facts::{Facts, Freshness, Gathering, RecordedEntry, STALE_FACTS};
-pub use self::headline::{
-    PaidPart, are_funders_repaid, headline_amounts, is_refunded_in_full, main_line, principal_lines,
-};
+pub use self::headline::{PaidPart, are_funders_repaid, headline_amounts, main_line, principal_lines};
 pub use self::height_check::{check_height, mistaken_height};
 pub use self::holds::expired;
 pub use self::lifecycle::{HOLD_CHANGES_MAX, RefundablePart, refund_balances, refundable_parts, refunded_amount};
@@ -71,7 +69,7 @@ pub use self::proofs::{balance_proof, state_at};
 pub use self::refusals::{explain, recorded_cause};
 pub use self::related::{HOLD_METADATA_KEY, related_holds};
 pub use self::report::history_page;
-pub use self::row::{Around, Moved};
+pub use self::row::Moved;
 pub use self::sink::Sink;
 pub use self::source::{EachAccount, Mention, Mentions, Seek, Source};
 pub use self::turnover::turnover;

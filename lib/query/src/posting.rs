@@ -83,13 +83,6 @@ pub struct Report {
 }
 
 impl Report {
-    /// Keeps only the newest `most` postings.
-    pub fn keep_newest(&mut self, most: usize) {
-        let left_out = self.postings.len().saturating_sub(most);
-        self.postings.drain(..left_out);
-        self.left_out += left_out;
-    }
-
     /// The sum of the payments that are in the current balance but dated after today, unless it is 0 or the span ends earlier.
     pub fn dated_ahead(&self) -> Option<Balance> {
         (self.ends_today && self.later != 0).then_some(self.later)

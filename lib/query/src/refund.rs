@@ -3,11 +3,10 @@
 //! The single verb is used wherever it can do the job, because it works at feature level 1 and is what programs that
 //! follow the chain expect. Everything else is a transaction of one step.
 
-use raftbank_api::ApiError;
-use raftbank_api::causes::HAS_NO_STEP;
+use raftbank_api::{ApiError, ErrorCause};
 use raftbank_ledger::{Asset, Entry, Money, Operation, Original, Outcome, Refundable, Remainder, RequestId};
 
-use crate::{Facts, Source};
+use crate::Facts;
 
 impl Facts {
     /// The payment as a refund step quotes it. A hold that a transaction placed needs no quote: the ledger knows it.
@@ -47,10 +46,11 @@ impl Facts {
             .collect();
         let why = match step {
             _ if assets.iter().any(Option::is_some) => return Ok(assets),
-            Some(step) => format!("the payment {HAS_NO_STEP} {step} that can be refunded; steps count from 0"),
+            Some(step) => format!("the payment has no step {step} that can be refunded; steps count from 0"),
             None => "the request moved no money or contains only refunds, so there is nothing to refund".to_owned(),
         };
-        Err(self.not_reversible(payment, &why))
+        let error = self.not_reversible(payment, &why);
+        Err(if step.is_some() { error.caused_by(ErrorCause::StepNeeded) } else { error })
     }
 
     /// The single verb that refunds what is left of a payment; `None` if only a transaction can. With the `id` of a

@@ -1,8 +1,6 @@
 //! An entry with its position and the holds that its lines depend on.
 
-use raftbank_ledger::{
-    AccountState, Balance, Day, Entry, EntryLine, HoldRef, Line, Metadata, Pending, RelatedHold, RequestId,
-};
+use raftbank_ledger::{Day, Entry, EntryLine, HoldRef, Metadata, Pending, RelatedHold, RequestId};
 
 use crate::{Error, Position, Source, related_holds};
 
@@ -54,30 +52,8 @@ impl Moved {
         lines
     }
 
-    /// The memo of a line of its transaction, which may be inherited from a hold.
-    pub fn memo_of<'a>(&'a self, line: &Line<'a>) -> &'a str {
-        let is_same =
-            |other: &EntryLine<'_>| (other.step, other.refunded_step.unwrap_or(0)) == (line.number, line.part);
-        self.lines().into_iter().find(is_same).map_or(line.memo, |line| line.memo)
-    }
-
     pub(crate) fn related_hold(&self, id: &RequestId) -> Option<HoldRef<'_>> {
         let first = || self.hold.as_ref().filter(|_| self.entry.request.operation.ended_hold() == Some(id));
         RelatedHold::find(&self.related, id).or_else(|| first().map(HoldRef::from))
     }
-}
-
-/// The totals before and after a range of movements.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Around {
-    /// First height of the range; for a date range, of the chain.
-    pub from: u64,
-    /// Last height scanned.
-    pub to: u64,
-    /// Net change of the account before the range.
-    pub before: Balance,
-    /// Net change after the range, up to the last height.
-    pub after: Balance,
-    /// The account after the last height.
-    pub state: Option<AccountState>,
 }

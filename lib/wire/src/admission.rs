@@ -13,11 +13,12 @@
 //! Each message is one frame. The frames that the relay forwards afterwards are encrypted end to end: see
 //! `raftbank-channel`.
 
+use raftbank_api::fencing::FenceCause;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{RelayProblem, RelayRefusal};
 use raftbank_codec::{decode, encode};
 use serde::{Deserialize, Serialize};
 use snow::{Builder, HandshakeState};
@@ -94,6 +95,8 @@ pub struct Hello {
     pub incarnation: u64,
     /// Name and version, such as `raftbankd/0.1.0`.
     pub software: String,
+    /// Set by a fenced node, which only wants the members to hear of it.
+    pub fenced: Option<FenceCause>,
     /// Its member list.
     pub roster: Roster,
     /// The injected faults that it knows of.
@@ -139,12 +142,7 @@ pub enum Answer {
         connected: Vec<u16>,
     },
     /// The node is refused.
-    Refuse {
-        /// A stable code: `other_cluster`, `not_a_member`, `already_connected`, …
-        code: String,
-        /// A message for the operator.
-        message: String,
-    },
+    Refuse(RelayRefusal),
     /// The response to an [inquiry](crate::inquiry), never to a node: the name of a member that has met this one.
     KnownBy(Option<String>),
     /// The response to a [roll call](crate::roll_call): the connected voters if they are a quorum, and otherwise none.
@@ -175,8 +173,8 @@ pub enum AdmissionError {
 }
 
 /// Describes a `peer` of another protocol version, such as "the relay", as a [`RelayProblem`].
-pub fn other_version(peer: &str, theirs: u16) -> String {
-    RelayProblem::OtherVersion.message(&format!("{peer} uses protocol version {theirs} instead of {PROTOCOL_VERSION}"))
+pub fn other_version(peer: &str, theirs: u16) -> RelayRefusal {
+    RelayProblem::OtherVersion.refusal(&format!("{peer} uses protocol version {theirs} instead of {PROTOCOL_VERSION}"))
 }
 
 /// A cluster's id and members, as stored in a relay's data directory.
@@ -331,6 +329,7 @@ mod tests {
     fn hello() -> Hello {
         let entry = |number: u16| RosterEntry { number, name: format!("n{number}"), key: [7; 32], votes: true };
         Hello {
+            fenced: None,
             cluster_id: [1; 32],
             number: 2,
             node: "n2".into(),

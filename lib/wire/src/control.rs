@@ -14,8 +14,6 @@ pub use crate::seal::Seal;
 
 /// The tag of control frames; no member has this number.
 pub const TAG: u16 = 0;
-/// The word in a relay's announcement which says that it answers [`Control::Request`]. Older ones ignore those.
-pub const TAKES_REQUESTS: &str = "requests";
 
 /// A control frame.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,9 +32,7 @@ pub enum Control {
     Faults(Faults),
     /// Node to relay: the fault versions of the node's other relays.
     Elsewhere(Vec<Elsewhere>),
-    /// The relay to a node, after the welcome: its announcement ([`raftbank_api::software`]). Nodes of every level skip
-    /// control frames that they do not know. A relay of level 1 closes the connection instead, so a node may send a new
-    /// kind only after this.
+    /// The relay to a node, after the welcome: its name and version.
     Software(String),
     /// Node to relay: the members whose data directory the node has accepted. See [`crate::inquiry`].
     Known(Vec<u16>),
@@ -49,6 +45,8 @@ pub enum Control {
     Incumbent(Option<u64>),
     /// The relay to a node: a fenced node has just contacted it.
     Fenced(FencedNode),
+    /// The relay to a node: it has just refused a node that uses this protocol version.
+    OtherVersion(u16),
 }
 
 impl Control {
@@ -85,6 +83,7 @@ impl Control {
             Self::Reply(id, reply) => [&[10][..], &encode(&(id, reply))].concat(),
             Self::Incumbent(process) => [&[11][..], &encode(process)].concat(),
             Self::Fenced(node) => [&[12][..], &encode(node)].concat(),
+            Self::OtherVersion(version) => about(13, version),
         }
     }
 
@@ -110,13 +109,9 @@ impl Control {
             }
             [11, ref process @ ..] => Self::Incumbent(decode(process, ADMISSION_BYTES_MAX.into()).ok()?),
             [12, ref node @ ..] => Self::Fenced(decode(node, ADMISSION_BYTES_MAX.into()).ok()?),
+            [13, high, low] => Self::OtherVersion(u16::from_be_bytes([high, low])),
             _ => return None,
         })
-    }
-
-    /// The payload is of a kind that a later version has added.
-    pub fn is_newer(payload: &[u8]) -> bool {
-        payload.first().is_some_and(|kind| *kind > 12)
     }
 }
 
@@ -135,7 +130,8 @@ mod tests {
         let healed = PartitionReply { groups: Vec::new(), heals_in_ms: None, not_at: Vec::new() };
         let reply = [&[0, 0, 0, 32, 0, 0, 10, 7, 0, 0, 0, 0, 0, 0, 0, 3][..], &[0; 20]].concat();
         let fenced = Control::Fenced(FencedNode { member: 3, address: "a".into(), cause: FenceCause::Duplicate });
-        let golden: [(Control, &[u8]); 13] = [
+        let golden: [(Control, &[u8]); 14] = [
+            (Control::OtherVersion(1), &[0, 0, 0, 5, 0, 0, 13, 0, 1]),
             (Control::Ping, &[0, 0, 0, 3, 0, 0, 0]),
             (Control::Pong, &[0, 0, 0, 3, 0, 0, 1]),
             (Control::LinkUp(4), &[0, 0, 0, 5, 0, 0, 2, 0, 4]),
@@ -153,7 +149,6 @@ mod tests {
         for (control, bytes) in golden {
             assert_eq!(control.frame().into_bytes(), bytes);
             assert_eq!(Control::parse(&bytes[6..]), Some(control));
-            assert!(!Control::is_newer(&bytes[6..]));
         }
         for unknown in [&[][..], &[9], &[11], &[0, 0], &[2], &[2, 1], &[2, 1, 1, 1], &[4]] {
             assert_eq!(Control::parse(unknown), None);

@@ -4,10 +4,10 @@
 //! that have met it. So nodes tell their relays which members they have met ([`Control::Known`]), and a relay repeats
 //! that to whoever holds such a member's key. An inquiry is never admitted, so it changes nothing in the cluster.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::time::Duration;
 
 use raftbank_api::relay_problem::RelayProblem;
-use raftbank_api::software::{LEVEL_MAX, Software};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -50,7 +50,7 @@ pub enum Verdict {
     /// The member with this name has met it.
     KnownBy(String),
     /// The relay would not admit the member, or a program of another version cannot be asked. This is the reason.
-    Refused(String),
+    Refused(RelayRefusal),
     /// The relay could not be asked, for this reason.
     Unreachable(String),
 }
@@ -63,6 +63,7 @@ impl Inquiry {
             Err(error) => return Verdict::Unreachable(error.to_string()),
         };
         let hello = Hello {
+            fenced: None,
             cluster_id: self.cluster_id,
             number: self.member.number,
             node: self.member.name.clone(),
@@ -75,12 +76,14 @@ impl Inquiry {
         match admission::ask(&mut stream, (&self.secret, &self.key), &hello, STEP_TIMEOUT).await {
             Ok((Answer::KnownBy(Some(name)), _)) => Verdict::KnownBy(name),
             Ok((Answer::KnownBy(None) | Answer::Welcome { .. }, _)) => Verdict::Unknown,
-            Ok((Answer::Refuse { message, .. }, _)) => Verdict::Refused(message),
-            Ok((Answer::Quorum(_), _)) => Verdict::Refused("it answered another question".to_owned()),
+            Ok((Answer::Refuse(refusal), _)) => Verdict::Refused(refusal.sanitized()),
+            Ok((Answer::Quorum(_), _)) => {
+                Verdict::Refused(RelayRefusal::new(Reason::Other, "it answered another question"))
+            }
             Err(AdmissionError::Frame(error)) => Verdict::Unreachable(error.to_string()),
-            Err(AdmissionError::Stranger) => Verdict::Refused(RelayProblem::WrongSecret.message("it hung up")),
+            Err(AdmissionError::Stranger) => Verdict::Refused(RelayProblem::WrongSecret.refusal("it hung up")),
             Err(AdmissionError::Version { theirs }) => Verdict::Refused(other_version("the relay", theirs)),
-            Err(error) => Verdict::Refused(error.to_string()),
+            Err(error) => Verdict::Refused(RelayRefusal::new(Reason::Other, error.to_string())),
         }
     }
 
@@ -115,7 +118,7 @@ impl Inquiry {
             return Ok(None);
         }
         admission::answer(&mut stream, &node.seal, &Answer::Welcome { connected: Vec::new() }, STEP_TIMEOUT).await?;
-        let software = Control::Software(Software::announce(&self.software, LEVEL_MAX));
+        let software = Control::Software(self.software.clone());
         let frame = Frame::tagged(control::TAG, node.seal.seal(&software.payload()));
         stream.write_all(&frame.into_bytes()).await.map_err(FrameError::Io)?;
         let timeouts = ReadTimeouts { idle: Some(STEP_TIMEOUT), frame: STEP_TIMEOUT };

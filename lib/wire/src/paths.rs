@@ -183,7 +183,7 @@ impl Paths {
 
     /// The name and version of each relay, if known.
     pub fn relay_versions(&self) -> impl Iterator<Item = Option<String>> {
-        self.shown().map(|relay| relay.link.software().map(|software| software.name))
+        self.shown().map(|relay| relay.link.software())
     }
 
     /// Processes a link's event.
@@ -213,7 +213,7 @@ impl Paths {
                 relay.connection.refused = problem;
                 PathEvent::Relays
             }
-            LinkEvent::Fenced(_) => return None,
+            LinkEvent::Fenced(_) | LinkEvent::OtherVersion(_) => return None,
             LinkEvent::PeerUp(member) => {
                 relay.members.insert(member);
                 PathEvent::Up(member)
@@ -393,6 +393,7 @@ mod tests {
             is_trusted: true,
         };
         let hello = Hello {
+            fenced: None,
             cluster_id: [0; 32],
             number: 1,
             node: String::new(),
@@ -530,8 +531,9 @@ mod tests {
         assert_eq!(paths.relays().iter().map(|relay| relay.connected).collect::<Vec<_>>(), [false, true]);
         paths.send(2, vec![0; 9]);
         assert_eq!(sent(&queues), [0, 1]);
-        paths.arrived(0, LinkEvent::Refused("no".into()));
-        assert_eq!(paths.relays()[0].refused.as_deref(), Some("no"));
+        let refusal = raftbank_api::relay_problem::RelayProblem::OtherCluster.refusal("no");
+        paths.arrived(0, LinkEvent::Refused(refusal.clone()));
+        assert_eq!(paths.relays()[0].refused, Some(refusal));
         paths.arrived(0, LinkEvent::Connected);
         assert_eq!(paths.relays()[0].refused, None);
     }

@@ -27,6 +27,7 @@ const NAME_BYTES_MAX: usize = 64;
 pub async fn quorum(dialer: &mut Dialer, secret: &Secret, cluster_id: [u8; 32]) -> Option<Vec<String>> {
     let mut stream = dialer.connect(STEP_TIMEOUT).await.ok()?;
     let hello = Hello {
+        fenced: None,
         cluster_id,
         number: NO_MEMBER,
         node: String::new(),

@@ -1,19 +1,17 @@
 //! Copies of a member: telling a duplicate who has its place, and telling the cluster about a fenced node.
 
-use raftbank_api::causes::TWO_PROCESSES;
 use raftbank_api::fencing::{FencedNode, Incumbent};
+use raftbank_api::relay_problem::Reason;
 use raftbank_wire::admission::Hello;
 use raftbank_wire::control::{self, Control};
 
 use super::{Hub, HubState, Session};
-use crate::admission::Refusal;
+use raftbank_api::relay_problem::RelayRefusal;
 
 impl Hub {
     /// Builds the refusal for a member whose existing connection has just answered a probe.
-    pub fn refuse_second_connection(&self, hello: &Hello) -> Refusal {
-        let mut refusal = already_connected(&hello.node);
-        refusal.message.extend(self.lock().incumbents.get(&hello.number).map(Incumbent::announce));
-        refusal
+    pub fn refuse_second_connection(&self, hello: &Hello) -> RelayRefusal {
+        already_connected(&hello.node, self.lock().incumbents.get(&hello.number).cloned())
     }
 
     /// Tells all connected members about a fenced node.
@@ -34,7 +32,10 @@ impl HubState {
 }
 
 /// Builds the refusal for a member's second connection.
-pub(super) fn already_connected(node: &str) -> Refusal {
-    let message = format!("{node} already has a live connection: {TWO_PROCESSES} must not run as the same node");
-    Refusal { code: "already_connected", message }
+pub(super) fn already_connected(node: &str, incumbent: Option<Incumbent>) -> RelayRefusal {
+    let mut message = format!("{node} already has a live connection: two processes must not run as the same node");
+    if let Some(incumbent) = &incumbent {
+        message += &format!("; it is served by the process at {}", incumbent.address);
+    }
+    RelayRefusal::new(Reason::SecondConnection(incumbent), message)
 }

@@ -3,6 +3,7 @@
 mod copies;
 mod unconfirmed;
 
+use raftbank_api::relay_problem::RelayRefusal;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,7 +14,7 @@ use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, Rel
 use raftbank_os::time::now_ms;
 use raftbank_service::watchdog::Watchdog;
 use raftbank_wire::admission::{ClusterInfo, Hello};
-use raftbank_wire::control::Control;
+use raftbank_wire::control::{self, Control};
 use raftbank_wire::faults::{Elsewhere, Faults};
 use raftbank_wire::queue::Queue;
 use raftbank_wire::timer::Timer;
@@ -23,7 +24,7 @@ use tokio::sync::Notify;
 
 use self::copies::already_connected;
 use self::unconfirmed::{FaultCommand, Unconfirmed};
-use crate::admission::{Admission, Agreed, Refusal};
+use crate::admission::{Admission, Agreed};
 use crate::config::{Config, Relay};
 use crate::data_dir;
 use crate::faults::FaultError;
@@ -126,7 +127,7 @@ impl Hub {
     ///
     /// # Errors
     /// See [`Admission::check`]. A probe is also refused while a node of [another version](OtherVersion) is running.
-    pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<u64>, Refusal> {
+    pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<u64>, RelayRefusal> {
         let state = self.lock();
         let entry = state.admission.check(hello, key)?;
         self.config.allows(&hello.cluster_id, &entry.name)?;
@@ -142,10 +143,10 @@ impl Hub {
     ///
     /// # Errors
     /// The member would not be admitted, or is connected.
-    pub fn inquire(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<String>, Refusal> {
+    pub fn inquire(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<String>, RelayRefusal> {
         let session = self.check(hello, key)?;
         match self.lock().known.known_by(hello.cluster_id, hello.number) {
-            None if session.is_some() => Err(already_connected(&hello.node)),
+            None if session.is_some() => Err(already_connected(&hello.node, None)),
             known_by => Ok(known_by),
         }
     }
@@ -165,13 +166,13 @@ impl Hub {
         key: &[u8; 32],
         address: IpAddr,
         replaced: Option<u64>,
-    ) -> Result<Session, Refusal> {
+    ) -> Result<Session, RelayRefusal> {
         let mut state = self.lock();
         let entry = state.admission.check(hello, key)?;
         let member = entry.number;
         let existing = state.router.session(entry.number);
         if existing.is_some() && existing != replaced {
-            return Err(already_connected(&entry.name));
+            return Err(already_connected(&entry.name, None));
         }
         // The member list is unknown until a quorum has connected.
         state.router.add_member(&entry);
@@ -250,6 +251,7 @@ impl Hub {
             | Control::LinkDown(_)
             | Control::Software(_)
             | Control::Fenced(_)
+            | Control::OtherVersion(_)
             | Control::Request(..)
             | Control::Reply(..) => return false,
         };
@@ -393,13 +395,18 @@ impl Hub {
     }
 
     /// Records that a node was refused.
-    pub fn record_refusal(&self, node: &str, refusal: &Refusal) {
+    pub fn record_refusal(&self, node: &str, refusal: &RelayRefusal) {
         self.lock().refusals.add(node, refusal, Instant::now());
     }
 
-    /// Records that a node with another protocol version has tried to connect.
+    /// Records that a node with another protocol version has tried to connect, and tells the connected nodes.
     pub fn record_other_version(&self, address: IpAddr, version: u16) {
-        self.lock().other_version = Some(OtherVersion { address, version, seen: Instant::now() });
+        let mut state = self.lock();
+        let seen = Instant::now();
+        if state.other_version.is_none_or(|earlier| earlier.is_due(seen)) {
+            state.other_version = Some(OtherVersion { address, version, seen });
+            state.router.broadcast(control::TAG, &Control::OtherVersion(version));
+        }
     }
 
     /// Turns the logging of every message on or off.

@@ -33,7 +33,11 @@ async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -
     for bytes in history::blocks(&cluster.node(0)).await? {
         for entry in Block::decode(&bytes)?.entries {
             let Some(transaction) = entry.request.transaction() else { continue };
-            refunds += transaction.lines().iter().filter(|line| matches!(line.step, Step::Refund { .. })).count();
+            refunds += transaction
+                .effects
+                .iter()
+                .filter(|effect| matches!(transaction.steps[usize::from(effect.step)], Step::Refund { .. }))
+                .count();
             excessive += usize::from(entry.outcome.code() == "exceeds_original");
             if entry.outcome == Outcome::Committed {
                 kinds.extend(transaction.steps.iter().map(|step| (step.summary().kind.label(), step.is_forced())));

@@ -62,8 +62,8 @@ async fn unused_and_foreign_ids_take_the_same_quorum_checks() {
         }
     };
     for lookup in LOOKUPS {
-        // A page that is of no use without a quorum first checks that there is one.
-        let checks = if lookup.contains("/v1/") || lookup.contains("/request?") { 1 } else { 2 };
+        // A page for a hold first checks that there is a quorum, and then reads the hold as a write would.
+        let checks = if lookup.contains("?hold=") { 2 } else { 1 };
         for id in FOREIGN.into_iter().chain(["unused"]) {
             expect(&stranger, lookup, id, (403, checks));
         }
@@ -85,7 +85,7 @@ async fn unused_and_foreign_ids_fail_alike_without_a_quorum() {
     let (api, tap) = tapped().await;
     let stranger = add_stranger(&api);
     // A client does not retry this kind of error, so the test waits for no timeout.
-    tap.fail(&["Height", "ReadIndex"], &ApiError::new(FailKind::Corruption, "no_quorum", "the check has failed"));
+    tap.fail(&[Tap::QUORUM_CHECKS], &ApiError::new(FailKind::Corruption, "no_quorum", "the check has failed"));
     let mut wrong = Vec::new();
     for lookup in LOOKUPS {
         let unused = look_up(&api, &tap, &stranger, lookup, "unused");

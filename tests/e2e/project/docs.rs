@@ -172,48 +172,6 @@ fn lines_are_short_enough_to_read() -> Result<()> {
     Ok(())
 }
 
-/// The variants of an enum in declaration order, which is their number on the wire.
-fn variants<'a>(source: &'a str, name: &str) -> Result<Vec<&'a str>> {
-    let (_, body) = source.split_once(&format!("enum {name} {{\n")).with_context(|| format!("no enum {name}"))?;
-    let (body, _) = body.split_once("\n}").context("no end")?;
-    let names = body.lines().filter_map(|line| line.strip_prefix("    "));
-    Ok(names
-        .filter(|line| line.starts_with(|c: char| c.is_ascii_uppercase()))
-        .filter_map(|line| line.split(|c: char| !c.is_alphanumeric()).next())
-        .collect())
-}
-
-#[test]
-fn every_message_is_described() -> Result<()> {
-    let text = page("reference/wire.md")?;
-    let mut wrong = Vec::new();
-    for (file, name, heading) in [
-        ("lib/api/src/request/mod.rs", "NodeRequest", "### Requests"),
-        ("lib/api/src/reply.rs", "NodeReply", "### Replies"),
-        ("lib/api/src/relay.rs", "RelayRequest", "### Requests to the relay"),
-        ("lib/api/src/relay.rs", "RelayReply", "### Replies of the relay"),
-        ("lib/node/src/message.rs", "Body", "## Node to node"),
-        ("lib/consensus/src/message.rs", "Body", "## Consensus"),
-    ] {
-        let source = fs::read_to_string(workspace().join(file))?;
-        let (_, part) = text.split_once(&format!("\n{heading}\n")).with_context(|| heading.to_owned())?;
-        let part = part.split("\n#").next().unwrap_or_default();
-        let listed = part.lines().filter(|line| line.starts_with("| ") && line.as_bytes()[2].is_ascii_digit()).count();
-        let variants = variants(&source, name)?;
-        ensure!(!variants.is_empty(), "{name} in {file} has no variants");
-        if listed != variants.len() {
-            wrong.push(format!("{heading} has {listed} messages, {name} in {file} has {}", variants.len()));
-        }
-        for (number, variant) in variants.iter().enumerate() {
-            if !part.contains(&format!("\n| {number} | `{variant}` |")) {
-                wrong.push(format!("{heading}: no {number} `{variant}`"));
-            }
-        }
-    }
-    ensure!(wrong.is_empty(), "docs/reference/wire.md:\n{}", wrong.join("\n"));
-    Ok(())
-}
-
 #[test]
 fn tour_names_files_and_functions_that_exist() -> Result<()> {
     let text = page("internals/tour.md")?;

@@ -180,7 +180,7 @@ async fn checkpoints_survive_leader_loss_but_need_a_quorum() {
     let begun = Instant::now();
     let query = NodeRequest::from(NodeQuery::Checkpoint { size_min: third + 1 }).within(SHORT_MS);
     let reply = call(&cluster, isolated, query).await;
-    let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message }) = &reply else {
+    let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message, .. }) = &reply else {
         panic!("{reply:?}")
     };
     assert_eq!(code, "no_checkpoint", "{reply:?}");

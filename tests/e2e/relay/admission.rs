@@ -14,10 +14,10 @@ use super::fixture::{CLUSTER, Relay, exchange, hello, private, roster, secret};
 async fn refused(relay: &Relay, key: u8, hello: Hello) -> (String, String) {
     let mut stream = TcpStream::connect(relay.address).await.unwrap();
     let response = ask(&mut stream, (&secret(), &private(key)), &hello, POLL_TIMEOUT).await.unwrap();
-    let Answer::Refuse { code, message } = response.0 else { panic!("{response:?}") };
+    let Answer::Refuse(refusal) = response.0 else { panic!("{response:?}") };
     // The relay then closes the connection.
     assert_eq!(timeout(POLL_TIMEOUT, stream.read(&mut [0; 16])).await.unwrap().unwrap(), 0);
-    (code, message)
+    (refusal.code().to_owned(), refusal.message)
 }
 
 #[tokio::test]
@@ -109,8 +109,8 @@ async fn live_connection_is_not_replaced() {
     let relay = Relay::start();
     let mut nodes = relay.three().await;
     let mut duplicate = relay.attempt(2, hello(2));
-    let LinkEvent::Refused(message) = duplicate.next().await else { panic!("not refused") };
-    assert!(message.contains("n2 already has a live connection"), "{message}");
+    let LinkEvent::Refused(refusal) = duplicate.next().await else { panic!("not refused") };
+    assert!(refusal.message.contains("n2 already has a live connection"), "{refusal}");
     exchange(&mut nodes, "undisturbed").await;
     // Once the first disconnects, the second is admitted.
     let [n1, n2, n3] = nodes;

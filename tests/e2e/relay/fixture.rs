@@ -175,6 +175,7 @@ pub fn roster(version: u64, numbers: &[u16]) -> Roster {
 
 pub fn hello(number: u16) -> Hello {
     Hello {
+        fenced: None,
         cluster_id: CLUSTER,
         number,
         node: format!("n{number}"),

@@ -128,7 +128,7 @@ async fn invalid_commands_are_refused_and_change_nothing() {
         [(set("n1,n2/n3,n1"), "bad_partition", "twice"), (RelayRequest::Link(cut), "bad_link", "n7")]
     {
         let reply = operator.ask(request).await;
-        let RelayReply::Failed(ApiError { kind: FailKind::Usage, code, message }) = reply else {
+        let RelayReply::Failed(ApiError { kind: FailKind::Usage, code, message, .. }) = reply else {
             panic!("{wanted}: {reply:?}")
         };
         assert!(code == wanted, "{code}: {message}");

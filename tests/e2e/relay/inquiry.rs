@@ -18,7 +18,7 @@ fn about(number: u8) -> Inquiry {
 }
 
 fn is_refused(verdict: &Verdict, word: &str) -> bool {
-    matches!(verdict, Verdict::Refused(reason) if reason.contains(word))
+    matches!(verdict, Verdict::Refused(reason) if reason.message.contains(word))
 }
 
 #[tokio::test]

@@ -123,6 +123,7 @@ async fn node_names_a_relay_of_another_version_and_is_not_refounded_beside_it() 
     })
     .await;
     assert!(finding.message.contains("the relay uses protocol version 1"), "{finding:?}");
+    assert_no_recovery_is_advised(&cluster).await;
 
     cluster.kill_node(1)?;
     assert_refused(&cluster.node_command(1)?.arg("--refound").output()?, "the relay");
@@ -132,6 +133,27 @@ async fn node_names_a_relay_of_another_version_and_is_not_refounded_beside_it() 
     cluster.start_node(1)?;
     cluster.leader().await?;
     cluster.ctl(0).json(&["deposit", "a0", "1"])?;
+    Ok(())
+}
+
+/// The first node has lost its quorum to an unfinished upgrade.
+async fn assert_no_recovery_is_advised(cluster: &Cluster) {
+    let remedy = until("both findings", async || {
+        let findings = cluster.status(0).await?.findings;
+        findings.iter().find(|finding| finding.check == "relay.version")?;
+        findings.into_iter().find(|finding| finding.check == "cluster.majority")?.remedy
+    })
+    .await;
+    assert_eq!(remedy, "finish the upgrade on their machines");
+}
+
+#[tokio::test]
+async fn node_learns_from_its_relay_that_a_missing_member_may_run_another_version() -> Result<()> {
+    let mut cluster = Cluster::start(Plan::new(2)).await?;
+    cluster.leader().await?;
+    cluster.kill_node(1)?;
+    let _old_node = StandIn::node(cluster.listen());
+    assert_no_recovery_is_advised(&cluster).await;
     Ok(())
 }
 
@@ -173,7 +195,7 @@ async fn stand_in_for_a_relay_notices_a_node_of_another_version() -> Result<()> 
         software: "test/1".to_owned(),
     };
     let verdict = inquiry.listen(listener, PATIENCE).await;
-    assert!(matches!(&verdict, Verdict::Refused(why) if why.contains("protocol version 1")), "{verdict:?}");
+    assert!(matches!(&verdict, Verdict::Refused(why) if why.message.contains("protocol version 1")), "{verdict:?}");
     Ok(())
 }
 

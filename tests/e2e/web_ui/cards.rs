@@ -86,7 +86,7 @@ async fn reservation_and_its_capture_are_one_payment_from_one_read() {
     let page = market.get("/request?id=settle");
     let mut reads = tap.take();
     reads.retain(|name| !["Status", "Settings", "Checkpoint", "Voters"].contains(&name.as_str()));
-    assert_eq!(reads, ["Calendar", "Keys", "Keys", "Payment"], "the middle two confirm that the node is current");
+    assert_eq!(reads, ["Height", "Payment"], "the first confirms that the node is current");
     page.has(&["Held reserve", "Captured settle", "Refund back", "UTC"]).lacks(&["Transaction"]);
     assert_eq!(page.text().matches("CALL-7").count(), 1);
     let heading = between(&page.html, "<h1", "</h1>");

@@ -4,7 +4,7 @@
 //! only in a cluster that has recovered, on a network that loses and reorders messages.
 
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{LEVEL_MAX, Members, State};
+use raftbank_ledger::{Members, State};
 use raftbank_node::message::Body;
 use raftbank_store::MemoryDisk;
 
@@ -30,9 +30,7 @@ impl World {
         let (_, last_index) = snapshot.synced_state();
         let is_old = self.machine(node).process.as_ref().is_some_and(|process| process.node.applied() > last_index);
         // The copy must know its peers, and they must be able to check it.
-        let is_detectable = self.observer.members == self.founders()
-            && self.member_machines().count() > 1
-            && self.member_machines().all(|machine| machine.level_max == LEVEL_MAX);
+        let is_detectable = self.observer.members == self.founders() && self.member_machines().count() > 1;
         if !is_old || !is_detectable {
             return Ok(());
         }

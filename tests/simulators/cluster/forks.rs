@@ -6,7 +6,7 @@
 
 use raftbank_api::{NodeRequest, Write};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Hash, LEVEL_MAX, Operation, Request, RequestId};
+use raftbank_ledger::{Hash, Operation, Request, RequestId};
 use raftbank_node::{Event, Node};
 use raftbank_store::{MemoryDisk, Reader};
 
@@ -23,8 +23,7 @@ impl World {
     /// In some runs, makes a second ledger.
     pub(super) fn fork_ledger(&mut self, setup: &mut Rng) -> Result<(), Violation> {
         let mut voters: Vec<_> = self.observer.members.voters().map(|(number, _)| NodeId(number)).collect();
-        let can_compare = self.member_machines().all(|machine| machine.level_max == LEVEL_MAX);
-        if voters.len() < 3 || !can_compare || !setup.chance(FORKS_PER_MILLE) {
+        if voters.len() < 3 || !setup.chance(FORKS_PER_MILLE) {
             return Ok(());
         }
         self.betrayed = true;

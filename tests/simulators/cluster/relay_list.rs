@@ -14,7 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftbank_api::RelayConnection;
 use raftbank_api::relay_list::{LinkState, ListedRelay, RelayList};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::LEVEL_MAX;
 use raftbank_node::LinkChange;
 use raftbank_node::relay_list::{Configured, Known, Origin, RelayAction, RelayPolicy};
 
@@ -158,7 +157,7 @@ impl World {
         self.kernel.later(pause_us, Event::SetRelays);
         let node = self.kernel.rng.pick(&ids);
         let machine = &self.machines[node.position()];
-        let process = machine.process.as_ref().filter(|_| machine.runs() && machine.level_max == LEVEL_MAX);
+        let process = machine.process.as_ref().filter(|_| machine.runs());
         let Some((process, site)) = process.zip(lists.sites.get_mut(&node)) else { return Ok(()) };
         let count = self.kernel.rng.range(1, 3);
         let chosen: BTreeSet<_> = (0..count).map(|_| self.kernel.rng.pick(&ADDRESSES)).collect();
@@ -198,11 +197,8 @@ impl World {
         self.unless_byzantine(self.check_nobody_stranded())
     }
 
-    /// The liveness check of the list. An old binary takes none, and so holds up every move.
+    /// The liveness check of the list.
     pub(super) fn finish_move(&mut self) -> Result<(), Violation> {
-        if self.member_machines().any(|machine| machine.level_max < LEVEL_MAX) {
-            return Ok(());
-        }
         let began_us = self.kernel.now_us;
         while let Err(violation) = self.check_move_ended() {
             if self.kernel.now_us - began_us > MOVE_US_MAX {
@@ -251,9 +247,7 @@ impl World {
                 if report.list > site.disk.list {
                     violated!("{node:?} reports {:?}, and has stored {:?}", report.list, site.disk.list);
                 }
-                if machine.level_max == LEVEL_MAX {
-                    process.driver.link(LinkChange::Report(report), now);
-                }
+                process.driver.link(LinkChange::Report(report), now);
             }
             RelayAction::Log(text) => self.kernel.line(format_args!("{node:?}    {text}")),
         }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::settings::{REVOKED_PREFIX, SETTING_EXISTS};
-use raftbank_api::{Many, NodeReply, NodeRequest, Question, Write, WriteOutcome, Written};
+use raftbank_api::{Many, NodeReply, NodeRequest, Write, WriteOutcome, Written};
 use raftbank_ledger::{Operation, Outcome, Request, RequestId};
 
 use super::answers::Writes;

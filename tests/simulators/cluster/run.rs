@@ -1,6 +1,6 @@
 //! One run, from the first fault to convergence and the final checks.
 
-use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal, Step, WALLET_LEVEL};
+use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal, WALLET_LEVEL};
 use raftbank_store::Reader;
 use raftbankd::verify;
 
@@ -277,9 +277,9 @@ impl World {
                 u64::from(self.spec.level < WALLET_LEVEL && level3::is_used_by(&entry.request));
             self.counts.with_metadata += u64::from(!entry.request.metadata.is_empty());
             if let Some(transaction) = entry.request.transaction() {
-                let lines = transaction.lines();
+                let lines = entry.lines(&[]);
                 self.counts.refund_steps +=
-                    lines.iter().filter(|line| matches!(line.step, Step::Refund { .. })).count() as u64;
+                    lines.iter().filter(|line| line.moved && line.refunds.is_some()).count() as u64;
                 self.counts.undone += u64::from(transaction.failure.as_ref().is_some_and(|failure| failure.step > 0));
             }
             let count = match (&entry.request.operation, entry.outcome) {

@@ -15,6 +15,9 @@ use super::world::World;
 use crate::rules::{Violation, violated};
 use crate::simulators::kernel::Simulation;
 
+/// The highest level that the old binary supports.
+pub(super) const OLD_BINARY: u32 = LEVEL_MAX - 1;
+
 /// The upgrade of one run.
 #[derive(Debug, Default)]
 pub struct Upgrade {
@@ -28,7 +31,7 @@ impl World {
     /// The binary of a machine that is added now. No operator installs an old one after requesting a finalize.
     pub(super) fn level_of_new_machine(&mut self) -> u32 {
         let may_be_old = self.spec.level == LEVEL_MIN && self.upgrade.attempts == 0;
-        if may_be_old && self.kernel.rng.chance(300) { LEVEL_MIN } else { LEVEL_MAX }
+        if may_be_old && self.kernel.rng.chance(300) { OLD_BINARY } else { LEVEL_MAX }
     }
 
     /// Upgrades the next machine that still runs the old binary.
@@ -42,10 +45,10 @@ impl World {
     /// Reinstalls the old binary, if it would open the data directory.
     pub(super) fn downgrade(&mut self, node: NodeId, down_us: u64) {
         let machine = self.machine(node);
-        if self.spec.level == LEVEL_MIN && machine.level_max > LEVEL_MIN && !machine.has_level_record {
+        if self.spec.level == LEVEL_MIN && machine.level_max > OLD_BINARY && !machine.has_level_record {
             self.counts.downgraded += 1;
             self.upgrade.rolled_back = true;
-            self.install(node, LEVEL_MIN, down_us);
+            self.install(node, OLD_BINARY, down_us);
         }
     }
 

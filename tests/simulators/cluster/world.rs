@@ -1,5 +1,6 @@
 //! The state of one run.
 
+use super::upgrade::OLD_BINARY;
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_consensus::{NodeId, Term};
@@ -111,7 +112,7 @@ impl World {
             let tick_us = rng.range(TICK_MS * 950, TICK_MS * 1_050);
             let clock_ms = if apart { any_clock(&mut rng) } else { 0 };
             let machine = Machine::new(id, name(number), number, &spec, tick_us, sync_us);
-            let level_max = if rng.chance(old_per_mille) { LEVEL_MIN } else { LEVEL_MAX };
+            let level_max = if rng.chance(old_per_mille) { OLD_BINARY } else { LEVEL_MAX };
             machines.push(Machine { clock_ms, ..machine.with_binary(level_max) });
         }
         let relay_lists = RelayLists::draw(seed, members);

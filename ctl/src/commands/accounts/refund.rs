@@ -1,9 +1,9 @@
 //! `refund` (alias `reverse`): refunds a payment.
 
 use clap::Args;
-use raftbank_api::causes::{ErrorCause, without_step_label};
-use raftbank_api::codes;
+use raftbank_api::{ErrorCause, codes};
 use raftbank_client::bodies::NewStep;
+use raftbank_client::text::without_step_label;
 use raftbank_client::{Form, request_id};
 use raftbank_ledger::{Operation, RequestId};
 

@@ -3,6 +3,7 @@
 
 mod route;
 
+use crate::dev_advice;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -298,7 +299,9 @@ pub async fn explain(context: &Context, mut failure: Failure) -> Failure {
         return failure;
     }
     let (faults, relay_remedy) = tokio::join!(active(context), relay_remedy(context));
-    injected::mention(&mut failure.message, &faults);
+    if !failure.names_faults {
+        injected::mention(&mut failure.message, &faults);
+    }
     if !faults.is_empty()
         && let Ok(link) = context.relay.within(QUERY_TIMEOUT).link(LinkCommand::Show).await
     {
@@ -314,14 +317,15 @@ pub async fn explain(context: &Context, mut failure: Failure) -> Failure {
 
 /// What to do, if the node is connected to none of its relays.
 async fn relay_remedy(context: &Context) -> Option<String> {
-    let status = context.node.within(QUERY_TIMEOUT).status().await.ok()?;
+    let mut status = context.node.within(QUERY_TIMEOUT).status().await.ok()?;
     if status.relays.iter().any(|relay| relay.connected) {
         return None;
     }
+    dev_advice::adapt(&mut status.findings, &context.node_sockets[0]);
     status.findings.into_iter().find(|finding| finding.check == "relay.link")?.remedy
 }
 
-/// Returns the faults that the node reports at once, or else the local relay: a node of 0.4.0 reports none.
+/// Returns the faults that the node reports at once, or else the local relay.
 pub async fn active(context: &Context) -> Vec<Finding> {
     let node = context.node.within(QUERY_TIMEOUT);
     let relay = context.relay.within(QUERY_TIMEOUT);

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use raftbank_api::{ApiError, DaemonRequest, FailKind, NodeReply, RelayReply, RelayRequest, RelayStatusReply, codes};
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 
 use super::QUERY_TIMEOUT;
 use crate::context::Context;

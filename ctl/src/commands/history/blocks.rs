@@ -1,11 +1,12 @@
 //! `block` and `blocks`: show the chain.
 
+use raftbank_client::NodeClient;
 use std::fmt::Display;
 use std::ops::Range;
 
 use clap::Args;
 use raftbank_api::When;
-use raftbank_client::{ApiError, NodeClient, when};
+use raftbank_client::{ApiError, when};
 use raftbank_ledger::{Block, Entry, Header, Outcome};
 use raftbank_proofs::block_json;
 use serde_json::json;
@@ -71,7 +72,8 @@ pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure
         }
         Choice::Latest => {
             let context = context.caught_up(None, args.local).await?;
-            (context, node.block(node.status().await?.height).await?)
+            let block = context.node.block(node.status().await?.height).await?;
+            (context, block)
         }
     };
     context.out.result(block_json(&block), || block_text(&block));
@@ -110,7 +112,7 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
     };
     let checked = context.caught_up(args.span.to.as_ref().map(|to| to.in_utc), args.local).await;
     // A person who examines a node without a quorum sees its chain before the error.
-    let listed = list(context, &args.span, args.limit, show).await;
+    let listed = list(&context.node.local(), &args.span, args.limit, show).await;
     checked.and(listed)
 }
 
@@ -122,24 +124,24 @@ pub async fn each(
     local: LocalArg,
     show: impl FnMut(&Block),
 ) -> Result<(), Failure> {
-    context.caught_up(span.to.as_ref().map(|to| to.in_utc), local).await?;
-    list(context, span, limit, show).await
+    let context = context.caught_up(span.to.as_ref().map(|to| to.in_utc), local).await?;
+    list(&context.node, span, limit, show).await
 }
 
 /// [`each`] of the blocks that the node has.
 async fn list(
-    context: &Context,
+    node: &NodeClient,
     span: &SpanArg,
     limit: Option<u64>,
     mut show: impl FnMut(&Block),
 ) -> Result<(), Failure> {
-    let calendar = context.node.calendar().await?;
+    let calendar = node.calendar().await?;
     let span = span.on(&calendar)?;
     let from = calendar.in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
     let to = span.to.map(|to| calendar.in_blocks(to, false)).transpose()?;
-    let Some(Range { start, end }) = heights(&context.node, from, to).await? else { return Ok(()) };
+    let Some(Range { start, end }) = heights(node, from, to).await? else { return Ok(()) };
     let start = limit.map_or(start, |limit| end.saturating_sub(limit).max(start));
-    let mut blocks = NodeBlocks::open(context.node.clone(), start..=end - 1).await?;
+    let mut blocks = NodeBlocks::open(node.clone(), start..=end - 1).await?;
     while !reader_has_gone()
         && let Some(block) = blocks.next().await?
     {

@@ -1,17 +1,15 @@
 //! `show`: one request, with its outcome and its position.
 
 use clap::Args;
+use raftbank_client::bodies::RequestBody;
+use raftbank_client::payment::{Summary, amount_caveats, listed_day, refund_sentence, retain_lines_of};
 use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown, request_id, when};
-use raftbank_frontend::payment::{
-    RequestWithPayment, Summary, amount_caveats, listed_day, refund_sentence, retain_lines_of,
-};
 use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus, RequestId};
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::moment::LocalArg;
-use crate::output::describe;
-use crate::output::{Format, progress};
+use crate::output::{Format, describe, progress};
 
 /// What a node sends in place of a number for the amount of a full refund.
 const REFUNDED_IN_FULL: &str = "all";
@@ -40,7 +38,7 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let mut lines = resolved.lines();
     retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
     let summary = Summary::of(&resolved.entry, &lines, &since, calendar.today());
-    let mut body = RequestWithPayment::new(&shown, &summary, &calendar);
+    let mut body = RequestBody::with_payment(&shown, &summary, &calendar);
     // The payment contains a list, which would become the rows of the CSV file.
     if context.out.format == Format::Csv {
         body.payment = None;

@@ -5,18 +5,16 @@ use std::collections::BTreeMap;
 use clap::Args;
 use raftbank_api::{TURNOVER_ROWS_MAX, TurnoverGroup};
 use raftbank_client::bodies::{TurnoverBody, TurnoverRowBody};
-use raftbank_client::{NodeClient, TurnoverReport, TurnoverRow, account, prefix};
-use raftbank_frontend::turnover::count_accounts;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
+use raftbank_client::{NodeClient, TurnoverReport, TurnoverRow, account, count_accounts, prefix};
 use raftbank_ledger::{Asset, Balance};
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::moment::{LocalArg, Moment, SpanArg, day};
-use crate::output::csv;
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
-use crate::output::{Format, progress};
+use crate::output::{Format, csv, progress};
 
 /// `turnover`.
 #[derive(Clone, Debug, Args)]

@@ -4,17 +4,16 @@ use clap::Args;
 use raftbank_client::bodies::{HoldBody, HoldsBody};
 use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
+use raftbank_client::words::counted;
 use raftbank_client::{Held, account, when};
-use raftbank_frontend::words::counted;
 use raftbank_ledger::{Account, Pending};
 use serde_json::json;
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::moment::LocalArg;
-use crate::output::csv;
 use crate::output::report::ReportOutput;
-use crate::output::{Format, note, table, to_object};
+use crate::output::{Format, csv, note, table, to_object};
 
 /// The row limit of the table; the other formats list all holds.
 const SHOWN_MAX: usize = 1_000;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 use raftbank_client::bodies::CheckpointBody;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_proofs::Checkpoint;
 
 use crate::args::height;
@@ -34,7 +34,9 @@ pub struct CheckpointArgs {
 pub async fn run(context: &mut Context, args: CheckpointArgs) -> Result<(), Failure> {
     let size_min = args.min_height.map_or(0, |height| height.saturating_add(1));
     let (context, checkpoint) = if args.local.local {
-        (context.stale().await?, context.with_spinner(context.node.newest_checkpoint(size_min)).await?)
+        let context = context.stale().await?;
+        let checkpoint = context.with_spinner(context.node.newest_checkpoint(size_min)).await?;
+        (context, checkpoint)
     } else {
         (context.clone(), context.with_spinner(context.node.current_checkpoint(size_min)).await.map_err(suggest_local)?)
     };

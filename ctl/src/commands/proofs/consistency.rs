@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_api::{FailKind, codes};
 use raftbank_client::NodeClient;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::merkle;
 use raftbank_proofs::{Checkpoint, ConsistencyProof, Head, Keys};
 use serde_json::json;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_client::bodies::KeysBody;
+use raftbank_client::words::counted;
 use raftbank_client::{NodeClient, keys_of, voter_keys};
-use raftbank_frontend::words::counted;
 use raftbank_ledger::Genesis;
 use raftbank_proofs::{KEYS_BYTES_MAX, Keys, VotersProof};
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_proofs::{ConsistencyProof, PROOF_BYTES_MAX};
 use serde_json::json;
 

@@ -8,6 +8,7 @@
 
 mod swap;
 
+use raftbank_api::relay_problem::RelayRefusal;
 use std::path::Path;
 
 use raftbank_api::RelayConnection;
@@ -22,7 +23,6 @@ use raftbank_store::{Donor, Reader, SledStore, StoreError, ViewFiles};
 pub(crate) use self::swap::{is_interrupted, kept_dir};
 use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, relays};
-use crate::data_dir;
 use crate::data_dir::corruption_flag;
 use crate::data_dir::owner::DataOwner;
 use crate::failure::{invalid, of_store};
@@ -31,7 +31,7 @@ use crate::offline::leader_probe::{self, Sighting};
 use crate::offline::progress::ProgressLine;
 use crate::offline::stopped::StoppedMember;
 use crate::offline::{adoption, old_relays, repair, staging};
-use crate::random;
+use crate::{data_dir, random};
 
 /// A relay's words are untrusted, and are truncated to this many bytes.
 const REASON_BYTES_MAX: usize = 200;
@@ -191,7 +191,7 @@ fn refuse_other_version(refusals: &[RelayConnection]) -> Result<(), Failure> {
 /// A relay that has this cluster's secret but another identity shows that another survivor was refounded.
 fn refuse_second_recovery(refusals: &[RelayConnection]) -> Result<(), Failure> {
     for relay in refusals {
-        if relay.refused.as_deref().and_then(RelayProblem::of) == Some(RelayProblem::OtherCluster) {
+        if relay.refused.as_ref().and_then(RelayRefusal::problem) == Some(RelayProblem::OtherCluster) {
             return Err(Failure::Usage(format!(
                 "nothing was changed, because the relay at {} serves another cluster. This ledger has probably been \
                  recovered there already, and a second recovery would fork it. Check with bankctl status on that \

@@ -1,6 +1,5 @@
 //! Serves `bankctl verify`. It reports damage even if the node has repaired it on the way.
 
-use raftbank_api::causes::NODE_KEEPS_RUNNING;
 use raftbank_api::{FailKind, NodeReply, VerifiedReply};
 use raftbank_query::{Error, Sink};
 use raftbank_store::{SledReader, is_index_corrupt};
@@ -38,8 +37,10 @@ pub(super) fn run(
     };
     // The client's checkpoint may be forged, so a mismatch with it is no reason to stop this node.
     let corruption = if report.contradicted { None } else { report.problem.clone() };
-    let repaired =
-        |what| format!("{what}. It was repaired from the index, and the chain verifies. {NODE_KEEPS_RUNNING}");
+    let repaired = |what| {
+        format!("{what}. It was repaired from the index, and the chain verifies. {}", verification::NODE_KEEPS_RUNNING)
+    };
+    let is_repaired = report.problem.is_none() && damage.is_some();
     let problem = report.problem.or(damage.map(repaired));
     let reply = NodeReply::Verified(VerifiedReply {
         ok: problem.is_none(),
@@ -49,6 +50,7 @@ pub(super) fn run(
         transactions: report.transactions,
         uncommitted: report.uncommitted,
         problem,
+        is_repaired,
     });
     Ok(Response { last: Some(reply), failure: corruption.map(WorkerEvent::Corrupt) })
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use raftbank_client::api::{FailKind, Written, codes};
 use raftbank_client::bodies::WrittenBody;
-use raftbank_client::ledger::{Leg, Operation, Request, RequestId, STEPS_MAX, Step, Transaction};
+use raftbank_client::ledger::{Operation, Request, RequestId, STEPS_MAX, Step, Transaction};
 use raftbank_client::{ApiError, Culprit, NodeClient};
 
 use super::{Row, RowResult};
@@ -89,10 +89,8 @@ struct Together {
 
 impl Together {
     fn add(&mut self, position: usize, request: Request) {
-        if let Operation::Transfer { from, to, amount, memo } = request.operation {
-            self.steps.push((position, Step::Transfer(Leg { from, to, amount, memo })));
-            self.free_id = Some(request.id);
-        }
+        self.steps.extend(request.steps().iter().map(|step| (position, step.clone())));
+        self.free_id = Some(request.id);
     }
 
     /// Replaces the outcome of each row whose step would be refused.

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use raftbank_client::ledger::{Balance, EntryLine, LineKind, Original, Pending, PendingStatus, RequestId};
+use raftbank_client::payment::refund_balances;
 use raftbank_client::{Moved, PaymentDetails};
-use raftbank_frontend::payment::refund_balances;
 
 use super::activity::parties;
 use super::amounts::{balance, money};

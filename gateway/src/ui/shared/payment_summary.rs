@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use raftbank_client::api::HELD_ROWS_MAX;
 use raftbank_client::ledger::{Entry, EntryLine, LineKind, Money, Original, Outcome};
+use raftbank_client::payment::{Progress, State, Summary, refund_sentence};
 use raftbank_client::{ApiError, Culprit, NodeClient};
-use raftbank_frontend::payment::{Progress, State, Summary, refund_sentence};
 
 use super::amounts::{balance, money};
 use crate::rights::Rights;

@@ -1,7 +1,7 @@
 //! Parses decimal amounts. Their precision is that of an asset, which may have to be looked up.
 
 use raftbank_api::ApiError;
-use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, Operation, Pending, movements};
+use raftbank_ledger::{Account, AmountError, Asset, Assets, Money};
 
 use crate::input::json::Amount;
 use crate::input::names::usage_error;
@@ -85,26 +85,6 @@ pub fn check_asset(stated: Option<&str>, asset: Asset) -> Result<(), ApiError> {
         "wrong_asset",
         format!("the request specifies asset {stated:?}, but {actual}; nothing was executed"),
     ))
-}
-
-/// The same for all money that an operation moves or holds. `hold` is the hold that it posts.
-///
-/// # Errors
-/// `wrong_asset`.
-pub fn check_assets(stated: Option<&str>, operation: &Operation, hold: Option<&Pending>) -> Result<(), ApiError> {
-    if stated.is_none() {
-        return Ok(());
-    }
-    if let Operation::Pending { amount, .. } = operation {
-        return check_asset(stated, amount.asset);
-    }
-    let mut checked = Ok(());
-    movements(operation, hold, |moved| {
-        if checked.is_ok() {
-            checked = check_asset(stated, moved.amount.asset);
-        }
-    });
-    checked
 }
 
 /// The only asset of a ledger, or whole units if it has none.

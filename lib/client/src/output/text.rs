@@ -138,6 +138,16 @@ pub fn write_row<T: AsRef<str>>(out: &mut String, cells: &[T]) {
     out.push('\n');
 }
 
+/// The label that begins a message about one step of a transaction.
+pub fn step_label(step: usize) -> String {
+    format!("step {step}: ")
+}
+
+/// Removes the [`step_label`] of `step` from a message, for a user who has not written a transaction.
+pub fn without_step_label(message: &str, step: usize) -> String {
+    message.strip_prefix(&step_label(step)).unwrap_or(message).to_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use raftbank_api::causes::NO_RELAY;
 use raftbank_api::settings::SETTING_EXISTS;
-use raftbank_api::{ApiError, Consistency, Daemon, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
+use raftbank_api::{ApiError, Consistency, Daemon, ErrorCause, FailKind, Question, Reply, UPGRADE_REQUIRED, codes};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
@@ -478,11 +477,14 @@ fn unreachable<Q: Question>(error: &ClientError) -> ApiError {
         // The daemon is running, and its message names the cause.
         ClientError::Refused { message, .. } => ApiError::new(FailKind::NotExecuted, "turned_away", message.clone()),
         error => {
-            let who = match Q::DAEMON {
-                Daemon::Node => "no node",
-                Daemon::Relay => NO_RELAY,
+            let (who, cause) = match Q::DAEMON {
+                Daemon::Node => ("node", None),
+                Daemon::Relay => ("relay", Some(ErrorCause::NoRelay)),
             };
-            ApiError::new(FailKind::NotExecuted, "unreachable", format!("{who} is reachable: {error}"))
+            ApiError {
+                cause,
+                ..ApiError::new(FailKind::NotExecuted, "unreachable", format!("no {who} is reachable: {error}"))
+            }
         }
     }
 }

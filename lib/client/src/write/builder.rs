@@ -4,16 +4,15 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::slice;
 
-use raftbank_api::causes::{HAS_NO_STEP, NAME_ITS_STEP};
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::{ApiError, ErrorCause, FailKind};
 use raftbank_ledger::{
-    Account, Asset, Assets, Leg, Money, Operation, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step,
-    Transaction, WALLET_LEVEL,
+    Account, Asset, Assets, Form, Leg, Money, Operation, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step,
+    Transaction,
 };
 use raftbank_query::{Facts, Freshness};
 
 use super::doubts;
-use super::draft::{Built, Draft, Form, Prepared, StepError};
+use super::draft::{Built, Draft, Prepared, StepError};
 use crate::input::json::Amount;
 use crate::input::names::usage_error;
 use crate::input::steps::{NewStep, Sources, StepChoice};
@@ -411,13 +410,6 @@ impl Builder<'_> {
 
     fn single_refund(&self, payment: &RequestId) -> Result<Option<Operation>, ApiError> {
         let id = if self.built.is_remainder { self.draft.id } else { None };
-        // The leader reduces a stale remainder, but at a lower level it may be too old for that.
-        if self.built.is_remainder
-            && self.facts.level < WALLET_LEVEL
-            && id.is_none_or(|id| !self.facts.entries.contains_key(id))
-        {
-            self.facts.require(Freshness::Current)?;
-        }
         self.facts.single_refund(payment, id)
     }
 
@@ -431,9 +423,8 @@ impl Builder<'_> {
     ) -> Result<Option<Money>, ApiError> {
         if let Some(&asset) = self.placed.get(payment) {
             let Some(step @ 1..) = step else { return self.read(amount, stated, asset) };
-            let message =
-                format!("{payment}: the payment {HAS_NO_STEP} {step} that can be refunded; steps count from 0");
-            return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
+            let message = format!("{payment}: the payment has no step {step} that can be refunded; steps count from 0");
+            return Err(ApiError::new(FailKind::Refused, "not_reversible", message).caused_by(ErrorCause::StepNeeded));
         }
         let target = RefundTarget { payment: payment.clone(), step };
         if !self.refunded.contains_key(&target) {
@@ -452,9 +443,9 @@ impl Builder<'_> {
         }
         let why = match (amount, &self.built.refund) {
             (None, _) => return Ok(None),
-            (_, Some(_)) => format!("to refund part of a linked transfer, {NAME_ITS_STEP}; otherwise omit the amount"),
-            (_, None) => format!("{payment} moved money several times, so a partial refund must {NAME_ITS_STEP}"),
+            (_, Some(_)) => "to refund part of a linked transfer, name its step; otherwise omit the amount".to_owned(),
+            (_, None) => format!("{payment} moved money several times, so a partial refund must name its step"),
         };
-        Err(usage_error("bad_amount", why))
+        Err(usage_error("bad_amount", why).caused_by(ErrorCause::StepNeeded))
     }
 }

@@ -2,31 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::causes::step_label;
 use raftbank_api::{ApiError, Consistency, FactsQuery, HeldRow, NodeReply, Query};
-use raftbank_ledger::{Asset, Day, Leg, Operation, Pending, RequestId, SOURCES_MAX, Step, Transaction};
+use raftbank_ledger::{Asset, Day, Form, Operation, Pending, RequestId, SOURCES_MAX, Transaction};
 use raftbank_query::{Facts, Freshness, STALE_FACTS};
 
 use crate::input::json::Amount;
 use crate::input::steps::NewStep;
+use crate::text::step_label;
 use crate::transport::{answer, damaged};
 use crate::{NodeClient, account, boxed, request_id};
-
-/// The request that steps become. Its bytes are bound to its id, so a retry must use the same form.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Form {
-    /// A transaction.
-    Transaction,
-    /// One step as its single verb, or as a transaction if it has none.
-    Single,
-    /// Transfers as the legs of a linked transfer.
-    Linked,
-    /// One transfer from `world` as the verb `credit`.
-    Deposit,
-    /// One transfer to `world` as the verb `debit`.
-    Withdrawal,
-}
 
 /// A write as its caller has put it.
 #[derive(Clone, Copy, Debug)]
@@ -149,22 +133,7 @@ impl Built {
     /// `wrong_asset`, or the write is probably a mistake.
     pub fn into_operation(self) -> Result<Operation, StepError> {
         self.objection.map_or(Ok(()), Err)?;
-        let transaction = self.prepared.transaction;
-        let leg = |step: &Step| if let Step::Transfer(leg) = step { Some(leg.clone()) } else { None };
-        let verb = match (self.form, &transaction.steps[..]) {
-            (Form::Single, [step]) => self.refund.or_else(|| step.operation()),
-            (Form::Linked, steps) => {
-                steps.iter().map(leg).collect::<Option<_>>().map(|legs| Operation::Linked { legs })
-            }
-            (Form::Deposit, [step]) => {
-                leg(step).map(|Leg { to: account, amount, memo, .. }| Operation::Credit { account, amount, memo })
-            }
-            (Form::Withdrawal, [step]) => {
-                leg(step).map(|Leg { from: account, amount, memo, .. }| Operation::Debit { account, amount, memo })
-            }
-            _ => None,
-        };
-        Ok(verb.unwrap_or_else(|| Operation::Transaction(Box::new(transaction))))
+        Ok(self.refund.unwrap_or_else(|| self.prepared.transaction.into_operation(self.form)))
     }
 }
 

@@ -12,7 +12,7 @@ mod report;
 mod send;
 
 pub use self::doubts::far_date;
-pub use self::draft::{Built, Draft, Form, Prepared, StepError};
+pub use self::draft::{Built, Draft, Prepared, StepError};
 pub use self::dry_run::DryRun;
 pub use self::pipeline::WriteOptions;
 pub use self::refusal::Culprit;

@@ -79,10 +79,9 @@ impl NodeClient {
         options: WriteOptions,
         reused: ApiError,
     ) -> Result<Execution, ApiError> {
-        let (payment, memo) = match (&request.operation, request.transaction().map(|all| &all.steps[..])) {
-            (Operation::Reverse { original, memo, .. }, _) => (&original.id, memo),
-            (_, Some([Step::Refund { request, step: None, amount: None, memo, force: false }])) => (request, memo),
-            _ => return Err(reused),
+        let steps = request.steps();
+        let [Step::Refund { request: payment, step: None, memo, force: false, .. }] = &steps[..] else {
+            return Err(reused);
         };
         let recorded = async {
             let operation = self.reversal(Some(&request.id), payment, None, memo.clone()).await?;

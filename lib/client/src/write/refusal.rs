@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raftbank_api::causes::step_label;
 use raftbank_api::{FactsQuery, RefusalCause};
 use raftbank_ledger::{Account, Entry, Outcome};
 use raftbank_query::{Freshness, RecordedEntry, recorded_cause};
 use tokio::time::timeout;
 
 use crate::read::accounts::after;
+use crate::text::step_label;
 use crate::{AccountAfter, NodeClient};
 
 /// The refusal is already known, so its caller waits no longer than this for the explanation.

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use raftbank_ledger::{Entry, LineKind, Operation, Outcome, Outline, RequestId};
+use raftbank_ledger::{Entry, LineKind, Outcome, Outline, RequestId};
 use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
 
 use super::{KeyValue, stripes};
@@ -37,11 +37,7 @@ pub fn rows(view: &View, block: &Outline<'_>) -> Result<(Vec<KeyValue>, Vec<stri
         }
         let inherits = entry.outcome == Outcome::Committed || request.transaction().is_none();
         // Once for each refunded payment, however many lines inherit from it.
-        let originals = match &request.operation {
-            Operation::Reverse { original, .. } => std::slice::from_ref(&**original),
-            Operation::Transaction(transaction) if inherits => &transaction.originals[..],
-            _ => &[],
-        };
+        let originals = if inherits { request.operation.originals() } else { &[] };
         for original in originals {
             prefixes.extend(original.metadata.iter().flat_map(prefixes_of));
         }

@@ -1,41 +1,27 @@
-//! Projections of [lines](crate::EntryLine) for requests that have no outcome yet.
+//! Projections of [lines](EntryLine) for requests that have no outcome yet.
 
 use super::amount::Balance;
-use super::asset::Money;
 use super::holds::Pending;
-use super::lines::{self, HoldRef};
+use super::lines::{self, EntryLine, HoldRef};
 use super::request::Operation;
 use crate::names::Account;
-
-/// Money that a request moves, or would have moved had it not been refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Movement<'a> {
-    /// The payer.
-    pub from: &'a Account,
-    /// The payee.
-    pub to: &'a Account,
-    /// The amount.
-    pub amount: Money,
-    /// The memo. A refund without one inherits the original payment's.
-    pub memo: &'a str,
-}
 
 /// Calls `each` with every movement of a request if it commits, in order. A post does not name its accounts, so the
 /// caller supplies the hold as `pending`; without it, a post yields nothing. The posts and refunds of a transaction
 /// yield something only once it has committed.
-pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(Movement<'_>)) {
+pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(EntryLine<'_>)) {
     lines::of_operation(operation, pending.map(HoldRef::from), |line| {
         if line.moved {
-            each(Movement { from: &line.from, to: &line.to, amount: line.amount, memo: line.memo });
+            each(line);
         }
     });
 }
 
 /// Calls `each` with both sides of all [`movements`], payer first.
 pub fn postings(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(&Account, Balance)) {
-    movements(operation, pending, |Movement { from, to, amount, .. }| {
-        each(from, -Balance::from(amount));
-        each(to, amount.into());
+    movements(operation, pending, |EntryLine { from, to, amount, .. }| {
+        each(&from, -Balance::from(amount));
+        each(&to, amount.into());
     });
 }
 

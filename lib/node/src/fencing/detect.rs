@@ -1,7 +1,7 @@
 //! How a node finds out that it is a copy, and leaves the cluster.
 
-use raftbank_api::causes::HAD_SEEN;
 use raftbank_api::fencing::{FenceCause, Incumbent};
+use raftbank_api::stored_flags::HAD_SEEN;
 use raftbank_consensus::{Input, NodeId, Promise};
 
 use crate::fencing::state::Fence;

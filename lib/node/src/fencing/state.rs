@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::fencing::{ADDRESS_BYTES_MAX, FenceCause, FencedNode, Incumbent};
-use raftbank_api::{causes, printable};
+use raftbank_api::{printable, stored_flags};
 use raftbank_consensus::{NodeId, Promise};
 
 use crate::context::Context;
@@ -32,7 +32,7 @@ pub struct Fence {
 impl Fence {
     /// Returns the member that has exposed an old copy.
     pub(super) fn exposed_by(&self) -> Option<&str> {
-        causes::exposed_by(&self.evidence)
+        stored_flags::exposed_by(&self.evidence)
     }
 }
 

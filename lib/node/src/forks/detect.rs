@@ -1,7 +1,7 @@
 //! The exchange in which two nodes compare their chains, and what follows from a difference.
 
-use raftbank_api::causes::HAD_SEEN;
 use raftbank_api::fencing::FenceCause;
+use raftbank_api::stored_flags::HAD_SEEN;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 

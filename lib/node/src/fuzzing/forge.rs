@@ -286,7 +286,7 @@ fn reply(program: &mut Program<'_>) -> Option<NodeReply> {
                 2 => FailKind::Refused,
                 _ => FailKind::Corruption,
             };
-            NodeReply::Failed(ApiError { kind, code: "code".into(), message: "message".into() })
+            NodeReply::Failed(ApiError::new(kind, "code", "message"))
         }
     })
 }

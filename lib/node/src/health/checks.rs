@@ -1,10 +1,9 @@
 //! The health checks, in order of cause before effect.
 
-use raftbank_api::Finding;
 use raftbank_api::catch_up::{CatchUp, Sample};
-use raftbank_api::causes::STALLED_OR_CUT_OFF;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_problem::{IF_REMOVED, RelayProblem, is_delisted};
+use raftbank_api::{Finding, STALLED_OR_CUT_OFF};
 use raftbank_consensus::{NodeId, Status};
 use raftbank_ledger::MemberRole;
 
@@ -21,6 +20,8 @@ use crate::service::ServiceState;
 const GRACE_MS_MIN: u64 = 1_000;
 /// One large block, which arrives through two relays, takes 17 seconds at 1 Mbit/s.
 const JOIN_PATIENCE_MS: u64 = 30_000;
+/// A node of another release tries to connect at least every two seconds.
+const OTHER_VERSION_MS: u64 = 10_000;
 
 impl Node {
     /// Returns the current findings, causes first.
@@ -68,6 +69,8 @@ impl Node {
         }
         let [other_cluster, other_version, stale_relay, wrong_secret] =
             RelayProblem::ALL.map(|problem| self.relay_problem(problem));
+        let other_version = other_version.or_else(|| self.node_of_other_version());
+        let is_upgrading = other_version.is_some();
         let report = self.leader_report();
         let found = [
             self.forked(),
@@ -86,7 +89,7 @@ impl Node {
             stale_relay,
             wrong_secret,
             self.relay_down(),
-            self.members_missing(report.as_ref()),
+            self.members_missing(report.as_ref(), is_upgrading),
             self.no_leader(),
             self.leader_unresponsive(),
             self.voters_without_leader(),
@@ -184,8 +187,8 @@ impl Node {
     /// cluster.
     fn relay_problem(&self, problem: RelayProblem) -> Option<Finding> {
         let relays = self.peers.relays();
-        let affected = relays.iter().filter_map(|relay| Some((&relay.address, relay.refused.as_deref()?)));
-        let affected = affected.filter(|(_, why)| RelayProblem::of(why) == Some(problem));
+        let affected = relays.iter().filter_map(|relay| Some((&relay.address, relay.refused.as_ref()?)));
+        let affected = affected.filter(|(_, why)| why.problem() == Some(problem));
         let lines: Vec<String> = affected.map(|(address, why)| format!("{address}: {why}")).collect();
         if lines.is_empty() {
             return None;
@@ -198,6 +201,17 @@ impl Node {
         Some(finding(problem.check(), lines.join("; "), problem.remedy()))
     }
 
+    /// A member that is missing while a relay refuses a node of another release is probably that node.
+    fn node_of_other_version(&self) -> Option<Finding> {
+        let (version, seen_ms) = self.health.other_version?;
+        if self.cx.since_ms(seen_ms) > OTHER_VERSION_MS || self.peers.missing(&self.cx).is_empty() {
+            return None;
+        }
+        let problem = RelayProblem::OtherVersion;
+        let refusal = problem.refusal(&format!("a relay refuses a node that uses protocol version {version}"));
+        Some(Finding::warning(problem.check(), refusal.message, problem.remedy()))
+    }
+
     fn relay_down(&self) -> Option<Finding> {
         let lost: Vec<_> = self.peers.relays().iter().filter(|relay| !relay.connected).collect();
         let is_alone = self.cx.contacts().len() <= 1;
@@ -205,7 +219,7 @@ impl Node {
             return None;
         }
         let check = "relay.link";
-        let remedy = match lost.iter().find_map(|relay| RelayProblem::of(relay.refused.as_deref()?)) {
+        let remedy = match lost.iter().find_map(|relay| relay.refused.as_ref()?.problem()) {
             _ if is_delisted(self.peers.relays()) => IF_REMOVED.to_owned(),
             Some(problem) => problem.remedy(),
             None if !self.peers.is_linked() => {
@@ -217,7 +231,7 @@ impl Node {
         };
         let names: Vec<&str> = lost.iter().map(|relay| relay.address.as_str()).collect();
         let why =
-            lost.iter().find_map(|relay| relay.refused.as_deref()).map(|why| format!(": {why}")).unwrap_or_default();
+            lost.iter().find_map(|relay| relay.refused.as_ref()).map(|why| format!(": {why}")).unwrap_or_default();
         let message = format!(
             "this node is not connected to {}{why}",
             match lost.len() {
@@ -231,7 +245,7 @@ impl Node {
         })
     }
 
-    fn members_missing(&self, report: Option<&LeaderReport>) -> Option<Finding> {
+    fn members_missing(&self, report: Option<&LeaderReport>, is_upgrading: bool) -> Option<Finding> {
         let check = "cluster.majority";
         let missing = self.peers.missing(&self.cx);
         // A member with another chain is not down, and has a finding of its own.
@@ -249,22 +263,22 @@ impl Node {
             }
             None => format!("{} (never seen)", self.cx.name(*id)),
         };
-        let takeover =
-            missing.iter().find(|id| self.cx.is_voter(**id)).and_then(|id| self.takeover_advice(*id, report));
+        let lost_voter = missing.iter().find(|id| self.cx.is_voter(**id) && !is_upgrading);
+        let takeover = lost_voter.and_then(|id| self.takeover_advice(*id, report));
+        let names: Vec<&str> = missing.iter().map(|id| self.cx.name(*id)).collect();
         let missing: Vec<String> = missing.iter().map(describe).collect();
         let missing = missing.join(", ");
-        let remedy = "run bankctl doctor on their machines";
+        let remedy =
+            if is_upgrading { "finish the upgrade on their machines" } else { "run bankctl doctor on their machines" };
         if voters_reachable * 2 > voters {
             let message = format!("{reachable} of {all} members are reachable; missing: {missing}");
-            return Some(Finding::warning(check, message, remedy.to_owned() + &takeover.unwrap_or_default()));
+            let remedy = remedy.to_owned() + takeover.as_deref().unwrap_or_default();
+            return Some(Finding { takeover, ..Finding::warning(check, message, remedy).about(names) });
         }
         let message =
             format!("{STALLED_OR_CUT_OFF}: {voters_reachable} of {voters} voters are reachable; missing: {missing}");
-        Some(Finding::problem(
-            check,
-            message,
-            format!("{remedy}, or recover if they are lost (runbook.md, Quorum loss)"),
-        ))
+        let recovery = if is_upgrading { "" } else { ", or recover if they are lost (runbook.md, Quorum loss)" };
+        Some(Finding::problem(check, message, format!("{remedy}{recovery}")).about(names))
     }
 
     fn no_leader(&self) -> Option<Finding> {

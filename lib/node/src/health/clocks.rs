@@ -1,7 +1,6 @@
 //! Health checks of the wall clocks.
 
 use raftbank_api::Finding;
-use raftbank_api::causes::THIS_NODE;
 use raftbank_ledger::Day;
 
 use crate::context::Context;
@@ -34,14 +33,17 @@ impl Peers {
         let high = clocks[clocks.len() / 2];
         let is_split = high - low > SKEW_MS_MAX;
         let others = self.reachable(cx).filter_map(|(id, peer)| Some((cx.name(id), peer.clock_ms(cx)?)));
-        let all = others.chain([(THIS_NODE, own)]);
+        let own_name = cx.name(cx.id());
+        let all = others.chain([(own_name, own)]);
         let from = if is_split { own } else { low };
-        let (who, clock) = all.max_by_key(|(_, clock)| clock.abs_diff(from))?;
+        let (name, clock) = all.max_by_key(|(_, clock)| clock.abs_diff(from))?;
+        let who = if name == own_name { "this node" } else { name };
+        let blamed = [name].into_iter().chain(is_split.then_some(own_name));
         let apart = format_duration(clock.abs_diff(from));
         let message = match clock < from {
             _ if is_split => {
                 format!(
-                    "the clocks of {THIS_NODE} and {who} are {apart} apart, and there is no quorum to decide which is \
+                    "the clocks of this node and {who} are {apart} apart, and there is no quorum to decide which is \
                      correct"
                 )
             }
@@ -50,7 +52,7 @@ impl Peers {
         };
         let remedy = "enable time synchronization on all members: timedatectl set-ntp true. The cluster remains available \
              meanwhile";
-        (clock.abs_diff(from) > SKEW_MS_MAX).then(|| Finding::problem("clock.offset", message, remedy))
+        (clock.abs_diff(from) > SKEW_MS_MAX).then(|| Finding::problem("clock.offset", message, remedy).about(blamed))
     }
 }
 

@@ -32,6 +32,8 @@ pub(crate) struct Health {
     /// The result of the last check, causes first.
     pub(super) reported: Vec<Finding>,
     pub(super) clock: ClockJumpDetector,
+    /// The protocol version of the last node that a relay has refused for it, and when.
+    pub(crate) other_version: Option<(u16, u64)>,
 }
 
 #[derive(Debug, Default)]

@@ -1,6 +1,5 @@
 //! Health checks of the membership and the feature level.
 
-use raftbank_api::causes::STANDBY_ADVICE;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_problem::is_delisted;
 use raftbank_api::{Finding, MemberPart};
@@ -36,7 +35,7 @@ impl Node {
     pub(crate) fn takeover_advice(&self, voter: NodeId, report: Option<&LeaderReport>) -> Option<String> {
         let standby =
             report?.members.iter().find(|member| member.part == MemberPart::Learner && member.is_working())?;
-        Some(format!("{STANDBY_ADVICE} can take over: bankctl member replace {} {}", self.cx.name(voter), standby.name))
+        Some(format!(". The standby can take over: bankctl member replace {} {}", self.cx.name(voter), standby.name))
     }
 
     /// Reports that the member list names a key for this node that its key file lacked at startup.

@@ -3,7 +3,7 @@
 //! Hearing a peer does not show that the peer hears anyone, so each beacon names the voters that its sender misses.
 
 use raftbank_api::Finding;
-use raftbank_api::consensus::{CHECK_LINK, describe_unlinked};
+use raftbank_api::consensus::CHECK_LINK;
 use raftbank_consensus::NodeId;
 
 use crate::node::Node;
@@ -20,6 +20,7 @@ impl Node {
         let unlinked = voters.filter(|id| self.is_unheard_by(leader, *id) || self.is_unheard_by(*id, leader));
         let names: Vec<_> = unlinked.map(|id| self.cx.name(id)).collect();
         let remedy = "check both directions of that link: run bankctl status on the machines at its ends";
-        (!names.is_empty()).then(|| Finding::warning(CHECK_LINK, describe_unlinked(&names), remedy))
+        let message = format!("the leader has no working link to {}", names.join(", "));
+        (!names.is_empty()).then(|| Finding::warning(CHECK_LINK, message, remedy).about(names))
     }
 }

@@ -136,7 +136,7 @@ fn finalize_refusal(status: &UpgradeReply, level: u32) -> Option<ApiError> {
     }
     let not_ready = |member: &MemberVersion| match member.reachable {
         _ if rules::is_ready_for_level(member, level) => None,
-        true => Some(format!("{} runs {}", member.id, member.software.as_deref().unwrap_or("an older version"))),
+        true => Some(format!("{} runs {}", member.id, member.software.as_deref().unwrap_or("an unknown version"))),
         false => Some(format!("{} does not respond", member.id)),
     };
     let not_ready: Vec<String> = status.members.iter().filter_map(not_ready).collect();

@@ -39,7 +39,7 @@ pub struct Known {
     pub former: Vec<String>,
     /// By address: the member, present or past, on whose machine it is.
     pub hosts: BTreeMap<String, String>,
-    /// Addresses that are no longer dialled, although the configuration or the list has them. 0.5.0 ignores this.
+    /// Addresses that are no longer dialled, although the configuration or the list has them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub given_up: BTreeSet<String>,
     /// The relays from before a recovery. The survivor passes them on to the members that join.

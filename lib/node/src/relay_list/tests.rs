@@ -1,5 +1,6 @@
 use raftbank_api::RelayConnection;
 use raftbank_api::relay_list::{LinkState, ListedRelay, OLD_RELAYS_MAX, OldRelay, RelayList, RelayReport, RelayRoute};
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 
 use super::known::{Configured, Known, Origin};
 use super::view::{Member, View, check};
@@ -121,7 +122,7 @@ fn own_route_stands_in_for_a_listed_address() {
     assert!(with.trusts("private:1"));
     assert_eq!((with.shows(&links[0]), with.redundancy(), without.shows(&links[0])), (false, None, true));
     let mut refused = links[0].clone();
-    refused.connection.refused = Some("two processes must not run as the same node".to_owned());
+    refused.connection.refused = Some(RelayRefusal::new(Reason::SecondConnection(None), "already connected"));
     assert_eq!((with.is_alias(&refused), without.is_alias(&refused)), (true, false));
 }
 

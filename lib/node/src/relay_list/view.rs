@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use raftbank_api::Finding;
-use raftbank_api::causes::RelayRefusal;
 use raftbank_api::relay_list::{
     LISTED_MAX, LinkState, ListedRelay, RelayList, RelayReport, RelayRoute, check_address, command, host, is_loopback,
     needed,
 };
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 
 use super::address::Path;
 use super::known::{Configured, Known, Origin};
@@ -112,7 +112,7 @@ impl<'a> View<'a> {
     /// are both meant to work, the same refusal is reported: a clone of this node may be running.
     pub fn is_alias(&self, link: &LinkState) -> bool {
         let is_second =
-            link.connection.refused.as_deref().map(RelayRefusal::of) == Some(RelayRefusal::SecondConnection);
+            matches!(link.connection.refused, Some(RelayRefusal { reason: Reason::SecondConnection(_), .. }));
         match self.standing(link.address()).is_expected() {
             true => is_second && self.spare_routes() > 0,
             false => is_second && self.connected().next().is_some(),
@@ -217,10 +217,7 @@ impl<'a> View<'a> {
         let set = command(addresses.filter(|address| self.is_up(address) && !self.standing(address).is_retired()));
         let add = format!("on a member without a relay, run with that machine's address: {set} ADDRESS");
         let remedy = if is_partly_used {
-            format!(
-                "run bankctl doctor on the members that a relay does not reach. If a member runs 0.4.0, run on its \
-                 machine: {set}"
-            )
+            "run bankctl doctor on the members that a relay does not reach".to_owned()
         } else if self.links.iter().any(|link| !link.connection.connected && self.shows(link)) {
             format!("start the relay that is down, or replace its member with bankctl cluster replace. Or, {add}")
         } else {

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::causes::NO_QUORUM;
-use raftbank_api::{ApiError, FailKind, MANY_REQUESTS_MAX, NodeReply};
+use raftbank_api::{ApiError, ErrorCause, FailKind, MANY_REQUESTS_MAX, NodeReply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Executed, RequestId, State};
 
@@ -136,9 +135,11 @@ fn without_outcome(tracked: &TrackedRequest, has_copy: bool, leader: &str) -> No
             return failed(FailKind::NotExecuted, code, message);
         }
         RequestKind::Read(_) => {
-            let message = format!("{NO_QUORUM} of voters responded in time ({leader})");
-            let (code, message) = declined.unwrap_or(("timeout", &message));
-            return failed(FailKind::NotExecuted, code, message);
+            if let Some((code, message)) = declined {
+                return failed(FailKind::NotExecuted, code, message);
+            }
+            let message = format!("no majority of voters responded in time ({leader})");
+            return ApiError::new(FailKind::NotExecuted, "timeout", message).caused_by(ErrorCause::NoQuorum).into();
         }
         RequestKind::Write { .. } => "request",
         RequestKind::Batch(_) => "batch",

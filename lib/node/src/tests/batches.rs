@@ -127,7 +127,7 @@ fn malformed_request_fails_its_whole_batch() {
             let token = cluster.send(node, batch);
             cluster.run_ms(100);
             let reply = cluster.replies[node].remove(&token);
-            let Some(NodeReply::Failed(ApiError { kind: FailKind::Usage, code, message })) = reply else {
+            let Some(NodeReply::Failed(ApiError { kind: FailKind::Usage, code, message, .. })) = reply else {
                 panic!("{reply:?}")
             };
             assert_eq!(code, expected, "{message}");

@@ -190,8 +190,7 @@ fn false_outcome_from_the_leader_is_not_passed_on() {
     let result = Ok(Written { outcome: outcome.clone(), height, index, duplicate });
     lie(&mut cluster, 1, NodeReply::Written(Written { outcome, height, index, duplicate }));
     lie(&mut cluster, 2, NodeReply::WrittenMany { results: vec![result], causes: Vec::new() });
-    let reused =
-        NodeReply::Failed(ApiError { kind: FailKind::Refused, code: "id_reused".into(), message: "another id".into() });
+    let reused = NodeReply::Failed(ApiError::new(FailKind::Refused, "id_reused", "another id"));
     lie(&mut cluster, 1, reused);
     for token in [single, batch] {
         assert!(!cluster.replies[follower].contains_key(&token), "{:?}", cluster.replies[follower][&token]);

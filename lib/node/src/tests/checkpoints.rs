@@ -101,7 +101,7 @@ fn isolated_node_keeps_its_checkpoint_and_times_out_on_a_newer_one() {
     cluster.run_ms(900);
     assert!(!cluster.replies[lost].contains_key(&token), "it waits");
     cluster.run_ms(200);
-    let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message }) = &cluster.replies[lost][&token]
+    let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message, .. }) = &cluster.replies[lost][&token]
     else {
         panic!("{:?}", cluster.replies[lost][&token])
     };

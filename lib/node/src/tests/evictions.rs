@@ -78,7 +78,7 @@ fn evicted_id_is_a_duplicate_or_reused_at_every_node() {
         let reported = balances(&mut cluster, at, "pay", credit("alice", 100));
         assert_eq!(reported, [("alice".to_owned(), 100), ("world".to_owned(), -100)]);
         assert_eq!(cluster::position(&response(&mut cluster, at, find("pay"))), Some((2, 0)));
-        assert_eq!(code(&response(&mut cluster, at, find("never"))), "unknown_request");
+        assert_eq!(cluster::position(&response(&mut cluster, at, find("never"))), None);
     }
     assert_eq!(height(&cluster, leader), 2, "they need no block");
 }

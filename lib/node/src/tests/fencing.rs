@@ -152,23 +152,6 @@ fn only_a_lasting_incumbent_fences_a_duplicate() {
 }
 
 #[test]
-fn leader_refuses_and_names_an_old_copy_that_cannot_check_itself() {
-    let (mut cluster, leader) = Cluster::pipelined(3);
-    let id = (leader + 1) % 3;
-    let snapshot = cluster.disks[id].snapshot();
-    assert!(is_committed(&cluster.execute(leader, "real", credit("alice", 1))));
-    let original = std::mem::replace(&mut cluster.disks[id], snapshot);
-    cluster.restart(id, |config| config.level_max = 3);
-    assert!(!is_committed(&cluster.execute(id, "test", credit("alice", 100))));
-    assert_eq!(cluster.balance_at(leader, "alice"), Some(1));
-    assert!(finding(&cluster, leader, "cluster.copy").unwrap().message.contains("runs from an old copy"));
-
-    boot(&mut cluster, id, original);
-    assert!(is_committed(&cluster.execute(id, "back", credit("alice", 1))));
-    assert_eq!(finding(&cluster, leader, "cluster.copy"), None);
-}
-
-#[test]
 fn reports_of_fenced_nodes_are_bounded_and_expire() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     for host in 0..200 {

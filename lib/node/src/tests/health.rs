@@ -1,5 +1,6 @@
 //! A node that is refused, disputed, behind or isolated reports that in `status`, in `doctor` and once in its log.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_api::{Consistency, Finding, Level, NodeReply, NodeRequest, RelayConnection, StateQuery};
 use raftbank_consensus::NodeId;
 
@@ -197,7 +198,9 @@ fn idle_members_learn_of_a_link_that_is_broken_in_one_direction() {
         let unlinked = |id: usize| {
             let status = cluster.node(id).status(false);
             (0..3)
-                .filter(|id| raftbank_api::consensus::is_unlinked(&status, &format!("n{}", id + 1)))
+                .filter(|id| {
+                    status.findings.iter().any(|finding| finding.blames("cluster.link", &format!("n{}", id + 1)))
+                })
                 .collect::<Vec<_>>()
         };
         assert_eq!(unlinked(bystander), [cut]);
@@ -286,7 +289,7 @@ fn recurring_finding_is_counted_instead_of_logged() {
     let mut cluster = Cluster::new(3);
     cluster.leader();
     for _ in 0..100 {
-        let refused = Some("no".to_owned());
+        let refused = Some(RelayRefusal::new(Reason::Other, "no"));
         let relay = RelayConnection { address: "a:1".to_owned(), connected: false, refused };
         cluster.event(0, Event::Link(LinkChange::Relays(vec![relay])));
         cluster.run_ms(5_000);

@@ -90,7 +90,10 @@ fn balances_and_listings_show_holds() {
         list(&mut cluster, NodeRequest::read(StateQuery::OpenHolds { account: None, after: None }, Consistency::Local));
     assert_eq!(none, []);
     let ids = ["p", "nothing", "q"].map(str::to_owned).to_vec();
-    let ended: Vec<_> = list(&mut cluster, NodeRequest::read(StateQuery::Ids(ids), Consistency::Local));
+    let token = cluster.send(follower, NodeRequest::read(StateQuery::Ids(Vec::clone(&ids)), Consistency::Local));
+    let NodeReply::Ids(found) = &cluster.replies[follower][&token] else { panic!() };
+    let holds = ids.iter().zip(&found.rows).filter_map(|(id, found)| Some((id, found.hold.as_ref()?)));
+    let ended: Vec<_> = holds.map(|(id, hold)| row(id, Pending::decode(hold).unwrap().status.code())).collect();
     assert_eq!(ended, [row("p", "posted"), row("q", "expired")]);
     let expired = |id: &str| {
         NodeRequest::read(

@@ -49,7 +49,7 @@ fn is_refused(reply: &NodeReply) -> bool {
 fn setting_stops_new_writes_at_every_node_and_a_retry_keeps_its_outcome() {
     let (mut cluster, leader) = finalized();
     let follower = (leader + 1) % 3;
-    assert!(matches!(response(&mut cluster, follower, conditional("before")), NodeReply::Executed(_)));
+    assert!(matches!(response(&mut cluster, follower, conditional("before")), NodeReply::Written(_)));
     assert!(is_committed(&cluster.execute(leader, "revoke", put(KEY, 0))));
     for at in [leader, follower] {
         let Command::Write(batch) = pack(&[("row", credit("alice", 1))]).command else { panic!() };
@@ -60,7 +60,7 @@ fn setting_stops_new_writes_at_every_node_and_a_retry_keeps_its_outcome() {
             assert_eq!((error.kind, error.code.as_str()), (FailKind::Refused, SETTING_EXISTS));
         }
         let again = response(&mut cluster, at, conditional("before"));
-        assert!(matches!(again, NodeReply::Executed(reply) if reply.written.duplicate));
+        assert!(matches!(again, NodeReply::Written(reply) if reply.duplicate));
     }
     assert_eq!(cluster.balance_at(leader, "alice"), Some(1));
 }

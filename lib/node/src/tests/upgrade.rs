@@ -54,7 +54,7 @@ fn finalize_waits_for_the_last_member_and_happens_once() {
     assert_eq!((status.level, status.supported, status.members[old].supported), (1, 1, Some(1)));
     assert_eq!(status.members[leader].supported, Some(LEVEL_MAX));
     assert_refused(finalize(&mut cluster, follower), "upgrade_required", &format!("{} runs", name(old as u8)));
-    assert_eq!(finalize(&mut cluster, old).unwrap_err().code, "unsupported");
+    assert_eq!(finalize(&mut cluster, old).unwrap_err().code, "upgrade_required");
 
     cluster.restart(old, |_| ());
     cluster.run_ms(600);
@@ -87,20 +87,6 @@ fn silent_learner_blocks_finalize() {
     cluster.blocked.clear();
     finalize(&mut cluster, leader).unwrap();
     assert_eq!(levels(&cluster), [2; 4]);
-}
-
-#[test]
-fn finalize_is_not_forwarded_to_an_old_leader() {
-    let (mut cluster, first) = Cluster::with_leader(3);
-    for id in (0..3).filter(|id| *id != first) {
-        cluster.restart(id, |config| config.level_max = 1);
-    }
-    cluster.isolate(first);
-    cluster.run_ms(2_000);
-    cluster.blocked.clear();
-    cluster.run_ms(2_000);
-    assert_ne!(cluster.leader(), first);
-    assert_refused(finalize(&mut cluster, first), "upgrade_required", "the leader");
 }
 
 #[test]

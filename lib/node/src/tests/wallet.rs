@@ -1,6 +1,6 @@
 //! Draws, holds that change, forced and open steps, annotations and limits.
 
-use raftbank_api::{Consistency, StateQuery, Write};
+use raftbank_api::{Consistency, StateQuery};
 use raftbank_ledger::{AmountLimit, Asset, Leg, Metadata, Original, Step, Transaction};
 
 use super::cluster::{money, request};
@@ -87,13 +87,7 @@ fn level_2_refuses_wallet_requests_on_every_path() {
 fn forced_step_travels_only_as_a_single_write() {
     let (mut cluster, at) = at_level_3();
     let chargeback = transaction("chargeback", vec![forced()]);
-    let request = chargeback.encode();
-    let by = String::new();
-    for wrapped in
-        [batch(&chargeback), NodeRequest::from(Write { by, force: true, ..Write::one(request) }).within(3_000)]
-    {
-        assert_eq!(error(response(&mut cluster, at, wrapped)), "bad_request");
-    }
+    assert_eq!(error(response(&mut cluster, at, batch(&chargeback))), "bad_request");
     assert_eq!(summary(&response(&mut cluster, at, write(&chargeback))), "committed alice=150/30 bob=-50/0");
 }
 

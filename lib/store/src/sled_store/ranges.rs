@@ -35,7 +35,7 @@ pub(super) struct Range {
 
 /// A corrupt range is corruption of the log, unlike a corrupt index.
 ///
-/// A corruption flag stores the text of this file's errors. `raftbank_api::causes` lists the phrases that must stay.
+/// A corruption flag stores the text of this file's errors. `raftbank_api::stored_flags` lists the phrases that must stay.
 pub(super) fn of_seal(error: raftbank_index::Error) -> StoreError {
     match error {
         raftbank_index::Error::Io { what, source } => StoreError::Io { what, source },

@@ -1,11 +1,12 @@
 //! One connection of a link: the handshake, and then the relay's frames as events.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use raftbank_api::relay_problem::RelayProblem;
-use raftbank_api::software::Software;
+use raftbank_api::{SOFTWARE_BYTES_MAX, printable};
 use tokio::io::BufReader;
 
 use super::{EventSender, Introduction, LinkConfig, LinkEvent, LinkSender};
@@ -30,7 +31,7 @@ pub(super) enum AttemptEnd {
     /// The connection could not be made, or broke.
     Failed(String),
     /// The relay refused this node.
-    Refused(String),
+    Refused(RelayRefusal),
     /// The handshake ended as it does with a wrong secret.
     Stranger,
     /// The relay uses this other protocol version.
@@ -57,8 +58,8 @@ pub(super) async fn attempt(
     let answer = ask(&mut stream, (&config.secret, key), &hello, config.handshake).await;
     let (connected, seal) = match answer.inspect_err(|_| dialer.demote()) {
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
-        Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
-        Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Refused(IS_FENCED.to_owned()),
+        Ok((Answer::Refuse(refusal), _)) => return AttemptEnd::Refused(refusal.sanitized()),
+        Ok((Answer::KnownBy(_), _)) => return AttemptEnd::Refused(RelayRefusal::new(Reason::Other, IS_FENCED)),
         Ok((Answer::Quorum(_), _)) => return AttemptEnd::Failed("handshake: unexpected response".to_owned()),
         Err(AdmissionError::Stranger) => return AttemptEnd::Stranger,
         Err(AdmissionError::Version { theirs }) => return AttemptEnd::OtherVersion(theirs),
@@ -71,7 +72,7 @@ pub(super) async fn attempt(
         // Changes during the handshake had no connection to go to. Holding the lock orders newer ones after these.
         let now = introduction.lock().unwrap_or_else(PoisonError::into_inner);
         if now.hello.incarnation != hello.incarnation {
-            return AttemptEnd::Refused(IS_FENCED.to_owned());
+            return AttemptEnd::Refused(RelayRefusal::new(Reason::Other, IS_FENCED));
         }
         if now.hello.roster != hello.roster {
             sender.send_control(&Control::Members(now.hello.roster.clone()));
@@ -119,7 +120,7 @@ impl RelayMembers {
         self.pings_behind = self.pings_behind.saturating_add(1);
         (self.pings_behind == STALE_PINGS).then(|| {
             let detail = format!("its member list is at version {theirs}, but this node's is at version {own}");
-            LinkEvent::Problem(Some(RelayProblem::StaleMembers.message(&detail)))
+            LinkEvent::Problem(Some(RelayProblem::StaleMembers.refusal(&detail)))
         })
     }
 }
@@ -172,8 +173,7 @@ where
                     continue;
                 }
                 Some(Control::Software(announced)) => {
-                    sender.set_software(Some(Software::parse(&announced)));
-                    sender.operator().takes_requests = announced.split(' ').any(|word| word == control::TAKES_REQUESTS);
+                    sender.set_software(Some(printable(&announced, SOFTWARE_BYTES_MAX)));
                     let introduction = introduction.lock().unwrap_or_else(PoisonError::into_inner);
                     // Within the queue's limit, because a faulty relay could repeat its announcement.
                     let _ = queue.push(Control::Known(introduction.known.clone()).frame());
@@ -181,6 +181,7 @@ where
                     continue;
                 }
                 Some(Control::Fenced(node)) => LinkEvent::Fenced(node),
+                Some(Control::OtherVersion(version)) => LinkEvent::OtherVersion(version),
                 Some(Control::LinkUp(member)) => LinkEvent::PeerUp(member),
                 Some(Control::LinkDown(member)) => LinkEvent::PeerDown(member),
                 Some(Control::Faults(faults)) => {

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use raftbank_api::fencing::{FenceCause, FencedNode};
-use raftbank_api::software::Software;
+use raftbank_api::relay_problem::RelayRefusal;
 use raftbank_os::time;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -93,9 +93,9 @@ pub enum LinkEvent {
     /// The connection is lost, and with it all peers on this relay.
     Disconnected,
     /// The relay refused this node, for this reason. The link retries later.
-    Refused(String),
+    Refused(RelayRefusal),
     /// The link has diagnosed a problem. `None`: the last problem or refusal no longer applies.
-    Problem(Option<String>),
+    Problem(Option<RelayRefusal>),
     /// The member with this number is connected to the relay.
     PeerUp(u16),
     /// The member with this number has left the relay.
@@ -104,6 +104,8 @@ pub enum LinkEvent {
     Faults(Faults),
     /// A fenced node has contacted the relay.
     Fenced(FencedNode),
+    /// The relay has refused a node that uses this protocol version.
+    OtherVersion(u16),
     /// A frame from the member with this number.
     Frame {
         /// The sender's number.
@@ -121,7 +123,7 @@ pub struct LinkSender {
     /// The last measured round trip on it.
     round_trip: Arc<Mutex<Option<Duration>>>,
     /// The relay's announcement on it.
-    software: Arc<Mutex<Option<Software>>>,
+    software: Arc<Mutex<Option<String>>>,
     operator: Arc<Mutex<OperatorState>>,
     is_local: Arc<AtomicBool>,
     is_quiet: Arc<AtomicBool>,
@@ -149,7 +151,7 @@ pub struct Introduction {
     hello: Hello,
     /// When its faults were received.
     faults_at: Instant,
-    /// The members that the node has met. They follow the hello, which cannot take new fields.
+    /// The members that the node has met. They follow the hello.
     known: Vec<u16>,
     /// See [`Control::Incumbent`].
     pub(crate) incumbent: Option<u64>,
@@ -179,7 +181,7 @@ impl Introduction {
     /// Turns the hello into an [inquiry](crate::inquiry), which takes no member's place at a relay.
     pub(crate) fn fence(&mut self, cause: FenceCause) {
         self.hello.incarnation = NO_INCARNATION;
-        self.hello.software += &cause.announce();
+        self.hello.fenced = Some(cause);
     }
 
     /// Adopts `faults` if they are newer, and returns whether they were.
@@ -268,11 +270,11 @@ impl LinkSender {
     }
 
     /// The relay's software; `None` if disconnected, or for a relay of level 1.
-    pub fn software(&self) -> Option<Software> {
+    pub fn software(&self) -> Option<String> {
         self.software.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn set_software(&self, software: Option<Software>) {
+    fn set_software(&self, software: Option<String>) {
         *self.software.lock().unwrap_or_else(PoisonError::into_inner) = software;
     }
 

@@ -16,7 +16,6 @@ use crate::faults::Faults;
 /// The operator's part of a connection's state. It ends with the connection.
 #[derive(Debug, Default)]
 pub(super) struct OperatorState {
-    pub takes_requests: bool,
     /// The relay's last report, and when it arrived.
     pub faults: Option<(Faults, Instant)>,
     /// The relay's member list.
@@ -45,18 +44,14 @@ impl LinkSender {
         self.operator().members.clone()
     }
 
-    /// Whether the relay is connected, and new enough for [`LinkSender::ask`].
-    pub fn takes_requests(&self) -> bool {
-        self.operator().takes_requests
-    }
-
     /// Sends an operator's request to the relay. `None`: no response arrived within `limit`. The caller bounds the
     /// number of concurrent requests.
     pub async fn ask(&self, request: RelayRequest, limit: Duration) -> Option<RelayReply> {
+        self.software()?;
         let (sender, reply) = oneshot::channel();
         {
             let mut state = self.operator();
-            let id = state.takes_requests.then_some(state.last_id + 1)?;
+            let id = state.last_id + 1;
             let control = match Control::Request(id, request).within_limit() {
                 Ok(control) => control,
                 Err(error) => return Some(error.into()),

@@ -72,7 +72,7 @@ pub(super) async fn run(
                 (backoff.next(), (has_problem && !was_connected).then_some(LinkEvent::Problem(None)))
             }
             AttemptEnd::Stranger => {
-                let message = RelayProblem::WrongSecret.message("the handshake failed");
+                let message = RelayProblem::WrongSecret.refusal("the handshake failed");
                 tracing::warn!(address = config.address, "{message}; retrying");
                 (backoff.next(), (failed_handshakes == WRONG_SECRET_TRIES).then_some(LinkEvent::Problem(Some(message))))
             }

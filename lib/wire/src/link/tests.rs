@@ -29,6 +29,7 @@ fn config(address: &str) -> LinkConfig {
 
 fn introduction() -> Arc<Mutex<Introduction>> {
     Introduction::new(Hello {
+        fenced: None,
         cluster_id: [1; 32],
         number: 1,
         node: "n1".into(),
@@ -188,9 +189,10 @@ async fn link_reconnects() {
 async fn refusal_is_reported_and_retried() {
     let (listener, address) = listen().await;
     let (_sender, mut events) = spawn(config(&address));
-    let refuse = Answer::Refuse { code: "other_cluster".into(), message: "compare genesis.toml".into() };
+    let refusal = RelayProblem::OtherCluster.refusal("compare genesis.toml");
+    let refuse = Answer::Refuse(refusal.clone());
     accept(&listener, refuse).await;
-    assert_eq!(next(&mut events).await, LinkEvent::Refused("compare genesis.toml".into()));
+    assert_eq!(next(&mut events).await, LinkEvent::Refused(refusal));
     let _relay = accept(&listener, welcome(&[])).await;
     assert_eq!(next(&mut events).await, LinkEvent::Connected);
 }
@@ -281,7 +283,7 @@ fn relay_is_stale_only_while_its_member_list_stays_behind() {
     assert_eq!(members.compare(5), None, "it caught up in time");
     let events: Vec<LinkEvent> = (0..9).filter_map(|_| members.compare(7)).collect();
     let [LinkEvent::Problem(Some(message))] = &events[..] else { panic!("{events:?}") };
-    assert_eq!(RelayProblem::of(message), Some(RelayProblem::StaleMembers));
+    assert_eq!(message.problem(), Some(RelayProblem::StaleMembers));
     members.version = Some(8);
     assert_eq!([members.compare(7), members.compare(7)], [Some(LinkEvent::Problem(None)), None]);
 }

@@ -125,6 +125,7 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
     });
     // All public data and a higher roster version, but no member's key.
     let hello = |number| Hello {
+        fenced: None,
         cluster_id: status.cluster_id,
         number,
         node: name(usize::from(number) - 1),
@@ -140,8 +141,9 @@ async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
         let mut stream = TcpStream::connect(cluster.listen()).await.unwrap();
         let (response, _) =
             ask(&mut stream, (&Secret::new([7; 32]), &[5; 32]), &hello(number), PATIENCE).await.unwrap();
-        let Answer::Refuse { code, message } = response else { panic!("{response:?}") };
-        assert_eq!(code, "not_a_member", "{message}");
+        let Answer::Refuse(refusal) = response else { panic!("{response:?}") };
+        let message = &refusal.message;
+        assert_eq!(refusal.code(), "not_a_member", "{message}");
         assert!((1..4).all(|member| !message.contains(&name(member - 1))), "{message}");
     }
     assert!(load.progress(200, PATIENCE).await, "no progress\n{}", cluster.logs());

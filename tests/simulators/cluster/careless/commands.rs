@@ -3,8 +3,8 @@
 use raftbank_api::{
     ApiError, FailKind, LeaderRequest, MemberPart, NodeReply, NodeRequest, Write, WriteOutcome, Written,
 };
+use raftbank_client::replacement::{Replacement, Seat, Step, seats};
 use raftbank_consensus::NodeId;
-use raftbank_frontend::replacement::{Replacement, Seat, Step, seats};
 use raftbank_ledger::{LEVEL_MAX, MemberChange, MemberRole, Members, NodeName, Operation};
 
 use super::CUT_KNOWN_US;

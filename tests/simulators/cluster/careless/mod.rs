@@ -14,7 +14,7 @@ mod verdicts;
 
 use raftbank_api::{NodeReply, NodeRequest, Write};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{LEVEL_MAX, Operation, Request, RequestId};
+use raftbank_ledger::{Operation, Request, RequestId};
 
 use super::event::Event;
 use super::revocations::GATEWAY;
@@ -47,10 +47,9 @@ pub struct Careless {
 }
 
 impl World {
-    /// Draws how many rounds this run has. Older binaries do not have the properties.
+    /// Draws how many rounds this run has.
     pub(super) fn careless_rounds(&mut self) -> u64 {
-        let is_current = self.member_machines().all(|machine| machine.level_max == LEVEL_MAX);
-        if is_current && self.kernel.rng.chance(RUNS_PER_MILLE) { 3 } else { 0 }
+        if self.kernel.rng.chance(RUNS_PER_MILLE) { 3 } else { 0 }
     }
 
     /// Runs one round in a healthy cluster, and heals its faults.

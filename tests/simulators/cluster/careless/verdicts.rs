@@ -1,8 +1,8 @@
 //! The operator takes the verdict of one random node, as `bankctl status` would on that machine, and relies on it.
 
 use raftbank_api::{NodeReply, NodeRequest};
+use raftbank_client::availability::Verdict;
 use raftbank_consensus::NodeId;
-use raftbank_frontend::availability::Verdict;
 
 use crate::rules::{Violation, violated};
 use crate::simulators::cluster::world::World;

@@ -196,13 +196,7 @@ impl World {
             }
             Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request) => {
                 let by = many::by(request);
-                let request = request.encode();
-                match self.machine(node).level_max == raftbank_ledger::LEVEL_MAX {
-                    true => {
-                        NodeRequest::from(Write { by, with_details: true, ..Write::one(request) }).within(timeout_ms)
-                    }
-                    false => NodeRequest::from(Write { by, ..Write::one(request) }).within(timeout_ms),
-                }
+                NodeRequest::from(Write { by, with_details: true, ..Write::one(request.encode()) }).within(timeout_ms)
             }
             Task::Read { request, .. } => request.clone(),
         };

@@ -11,7 +11,7 @@ mod tally;
 use std::path::Path;
 
 use raftbank_client::request;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::{Metadata, Money, Operation, Request};
 
 use self::preview::preview;

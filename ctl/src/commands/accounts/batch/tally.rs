@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use raftbank_api::{FailKind, codes};
 use raftbank_client::bodies::WrittenBody;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::{Asset, Balance, Money};
 use serde_json::json;
 

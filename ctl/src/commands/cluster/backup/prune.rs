@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 
 use raftbank_backup::{Backup, Error};
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use serde_json::json;
 
 use super::take::deleted;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_api::{MemberPart, StatusReply, codes};
 use raftbank_client::NodeClient;
-use raftbank_frontend::replacement::{Replacement, Step};
+use raftbank_client::replacement::{Replacement, Step};
 use raftbank_ledger::{MemberKey, NodeName};
 use raftbank_proofs::Join;
 use serde_json::json;

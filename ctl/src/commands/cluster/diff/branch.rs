@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 
-use raftbank_ledger::{Block, Books, Entry, Hash, LineKind, Movement, Operation, Outcome, RequestId, movements};
+use raftbank_ledger::{Block, Books, Entry, EntryLine, Hash, LineKind, Operation, Outcome, RequestId, movements};
 use tempfile::SpooledTempFile;
 
 use super::side::SideBlock;
@@ -151,12 +151,9 @@ fn content_of(Entry { request, outcome }: &Entry, books: &Books) -> Option<Finge
 
 /// Describes the movements of a committed operation. `books` must include its block.
 pub fn money_moved(operation: &Operation, books: &Books) -> String {
-    let hold = match operation {
-        Operation::Post { pending, .. } => books.pendings().get(pending),
-        _ => None,
-    };
+    let hold = operation.ended_hold_of_single_verb().and_then(|id| books.pendings().get(id));
     let mut lines = Vec::new();
-    movements(operation, hold, |Movement { from, to, amount, .. }| lines.push(format!("{from} -> {to}  {amount}")));
+    movements(operation, hold, |EntryLine { from, to, amount, .. }| lines.push(format!("{from} -> {to}  {amount}")));
     lines.join("; ")
 }
 

@@ -12,7 +12,7 @@ use std::cmp::Ordering;
 
 use clap::Args;
 use raftbank_api::FailKind;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::{Block, Books, Hash};
 use serde_json::{Value, json};
 

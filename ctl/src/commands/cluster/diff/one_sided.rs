@@ -5,7 +5,7 @@ use std::io;
 
 use raftbank_api::settings::REVOKED_PREFIX;
 use raftbank_client::when;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::{Books, Entry, Operation, Outcome, RequestId};
 use raftbank_proofs::entry_json;
 use serde_json::{Value, json};

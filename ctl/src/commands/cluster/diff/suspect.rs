@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_ledger::{Account, Block, Books, Hash, Operation, Outcome, account_key, postings};
+use raftbank_ledger::{Account, Block, Books, Hash, Outcome, account_key, postings};
 
 /// The most accounts per block that are tried.
 const TRIED_MAX: usize = 1_000;
@@ -45,10 +45,7 @@ pub(super) fn of(before: &Books, block: &Block) -> Option<String> {
 fn touched(after: &Books, block: &Block) -> BTreeSet<Account> {
     let mut accounts = BTreeSet::new();
     for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
-        let pending = match &entry.request.operation {
-            Operation::Post { pending, .. } => after.pendings().get(pending),
-            _ => None,
-        };
+        let pending = entry.request.operation.ended_hold_of_single_verb().and_then(|id| after.pendings().get(id));
         postings(&entry.request.operation, pending, |account, _| {
             accounts.insert(account.clone());
         });

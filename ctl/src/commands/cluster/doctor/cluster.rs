@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis, codes};
-use raftbank_frontend::availability::{Availability, Verdict};
+use raftbank_client::availability::{Availability, Verdict};
 
 use super::view::HostView;
 

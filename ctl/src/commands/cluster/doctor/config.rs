@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use raftbank_api::Finding;
-use raftbank_api::causes;
 
 use super::view::HostView;
 use crate::local::command::{self, ProcessOutput};
@@ -59,7 +58,7 @@ async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
             (Some(finding), value(&report, "cluster id").map(str::to_owned))
         }
         // The genesis file alone may be hidden from this user.
-        Err(finding) if !view.caller.root && causes::is_permission_denied(&finding.message) => (
+        Err(finding) if !view.caller.root && finding.message.contains("Permission denied") => (
             Some(Finding::note(check, format!("this user cannot read all of the configuration: {}", finding.message))),
             None,
         ),

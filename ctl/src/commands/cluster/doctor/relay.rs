@@ -1,10 +1,9 @@
 //! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
-use raftbank_api::causes::RelayRefusal;
 use raftbank_api::relay_list::{MOVING, command};
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::Reason;
 use raftbank_api::{Finding, codes};
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 
 use super::view::HostView;
 use crate::commands::cluster::deployment::STOP_RELAY;
@@ -26,10 +25,10 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     findings
 }
 
-fn remedy(why: &str) -> String {
-    match RelayRefusal::of(why) {
-        RelayRefusal::Problem(problem) => problem.remedy(),
-        RelayRefusal::SecondConnection => {
+fn remedy(reason: &Reason) -> String {
+    match reason {
+        Reason::Problem(problem) => problem.remedy(),
+        Reason::SecondConnection(_) => {
             "two processes are running as this node, possibly on different machines; stop one".to_owned()
         }
         _ => "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned(),
@@ -69,8 +68,7 @@ fn outdated(view: &HostView) -> Option<Finding> {
     let unused =
         Some(configured.filter(|address| !is_known(address)).collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let message = format!("relay.addresses has {}, which this node does not use", unused.join(" and "));
-    let remedy = format!("only a rollback to 0.4.0 needs it updated: {}", command(listed()));
-    Some(Finding { remedy: Some(remedy), ..Finding::note("relay.list", message) })
+    Some(Finding::note("relay.list", message))
 }
 
 /// Reports the nodes that the local relay rejects.
@@ -82,13 +80,11 @@ fn refused(view: &HostView) -> Vec<Finding> {
         let message = format!("the relay rejected {} {ago} s ago: {}", node.node, node.refused.message);
         // A removed node keeps reconnecting until it is stopped, and the relay remembers that.
         let members = &diagnosis.status.members;
-        let is_removed = node.refused.code == codes::NOT_A_MEMBER
-            && RelayProblem::of(&node.refused.message).is_none()
-            && members.iter().all(|member| member.id != node.node);
+        let is_removed = node.reason == Reason::Delisted && members.iter().all(|member| member.id != node.node);
         if is_removed {
             Finding::note(check, format!("{message}. Stop {} if it still runs", node.node))
         } else {
-            Finding::problem(check, message, remedy(&node.refused.message))
+            Finding::problem(check, message, remedy(&node.reason))
         }
     };
     let connected = |id: &str| diagnosis.status.members.iter().any(|member| member.id == id && member.connected);

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use raftbank_api::relay_list::RelayList;
 use raftbank_api::{Diagnosis, Finding, NodeReply, RelayDiagnosis, RelayListRequest, StorageReply, codes};
+use raftbank_client::availability::Verdict;
 use raftbank_client::{ApiError, NodeClient, RelayClient};
-use raftbank_frontend::availability::Verdict;
 
 use super::blinding::Blinded;
 use crate::context::Context;

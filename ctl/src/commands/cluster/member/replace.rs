@@ -1,9 +1,9 @@
-//! `member replace`: gives one member's role to another, by the plan in [`raftbank_frontend::replacement`]. It checks the
+//! `member replace`: gives one member's role to another, by the plan in [`raftbank_client::replacement`]. It checks the
 //! whole plan before the first change, and a repetition continues where it has stopped.
 
 use raftbank_api::{FailKind, MemberPart, MemberStatus, StatusReply, codes};
+use raftbank_client::replacement::{Objection, Replacement, Seat, Step};
 use raftbank_client::{NodeClient, request_id};
-use raftbank_frontend::replacement::{Objection, Replacement, Seat, Step};
 use raftbank_ledger::{MemberKey, NodeName, RequestId};
 
 use super::{UPDATE_KEYS, done, invite};

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use raftbank_api::member_health::LeaderReport;
 use raftbank_api::relay_list::SPLIT;
-use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, causes, codes};
+use raftbank_api::{FailKind, Finding, Level, MemberPart, RelayConnection, StatusReply, StorageReply, codes};
+use raftbank_client::availability::{Availability, Verdict};
 use raftbank_client::bodies::{FindingBody, StatusBody, StorageBody};
-use raftbank_frontend::availability::{Availability, Verdict};
-use raftbank_frontend::members::{self, Member};
-use raftbank_frontend::words::counted;
+use raftbank_client::members::{self, Member};
+use raftbank_client::words::counted;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 
@@ -204,7 +204,7 @@ pub fn add_health(rows: &mut Value, report: Option<&LeaderReport>) {
     }
 }
 
-/// The object of `-o json`. A 0.2.0 node does not report its storage.
+/// The object of `-o json`.
 pub fn as_json(status: &StatusReply, storage: Option<&StorageReply>) -> Value {
     let mut object = json!(StatusBody::from(status));
     object["storage"] = json!(storage.map(StorageBody::from));
@@ -218,7 +218,7 @@ fn condition(status: &StatusReply) -> Option<&'static str> {
 
     if is_joining {
         Some("rejoining")
-    } else if status.findings.iter().any(causes::blames_own_clock) {
+    } else if status.findings.iter().any(|finding| finding.blames("clock.offset", &status.node)) {
         Some("clock_skew")
     } else if status.members.len() > 1 && !status.relays.iter().any(|relay| relay.connected) {
         Some("no_relay")

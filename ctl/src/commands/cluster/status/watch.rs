@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stdout};
 use std::time::Duration;
 
-use raftbank_frontend::availability::Verdict;
+use raftbank_client::availability::Verdict;
 use tokio::time::sleep;
 
 use super::{Report, verdict_text};

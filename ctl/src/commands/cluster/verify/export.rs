@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::{Block, Hash, State, Verifier, Violation};
 use raftbank_proofs::{Export, ExportError, Head, Keys, ProofError, node_key_name, origin};
 
@@ -34,6 +34,8 @@ pub struct VerifyReport {
     pub uncommitted: u64,
     /// The first problem found, if any.
     pub problem: Option<String>,
+    /// The node has since rewritten the damaged range.
+    pub is_repaired: bool,
 }
 
 /// Verifies an export. Corruption is a problem in the report, not an error.
@@ -100,6 +102,7 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
         check_same_cluster(state, head).err().unwrap_or(truncated)
     });
     Ok(VerifyReport {
+        is_repaired: false,
         height: state.tip().height,
         head: state.tip().hash,
         cluster_id: Some(state.cluster_id()),

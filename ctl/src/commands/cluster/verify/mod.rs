@@ -7,9 +7,9 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftbank_api::{FailKind, VerifiedReply, causes};
+use raftbank_api::{FailKind, VerifiedReply};
 use raftbank_client::signer;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Head, Keys};
 use serde_json::json;
@@ -113,10 +113,19 @@ async fn node(context: &mut Context, against: Option<&Head>) -> Result<VerifyRep
         check_same_cluster(context, head).await?;
     }
     let against = against.map(|head| (head.size, head.root));
-    let VerifiedReply { ok, height, head, blocks, transactions, uncommitted, problem } =
+    let VerifiedReply { ok, height, head, blocks, transactions, uncommitted, problem, is_repaired } =
         context.node.verify(against, progress("blocks")).await?;
     let problem = problem.or_else(|| (!ok).then(|| "the node reported a failure without a reason".to_owned()));
-    Ok(VerifyReport { height, head: Hash(head), blocks, transactions, uncommitted, problem, ..VerifyReport::default() })
+    Ok(VerifyReport {
+        height,
+        head: Hash(head),
+        blocks,
+        transactions,
+        uncommitted,
+        problem,
+        is_repaired,
+        ..VerifyReport::default()
+    })
 }
 
 async fn check_same_cluster(context: &mut Context, head: &Head) -> Result<(), Failure> {
@@ -159,11 +168,7 @@ fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, 
             return Err(Failure::printed(FailKind::Corruption));
         }
         // A running node rewrites a damaged log range from its index, so that damage needs no rebuild.
-        let hint = if causes::is_self_healing(problem) {
-            "check this node's disk (runbook.md, Damaged history)"
-        } else {
-            hint
-        };
+        let hint = if report.is_repaired { "check this node's disk (runbook.md, Damaged history)" } else { hint };
         return Err(not_valid("corruption", problem.as_str()).hint(hint));
     }
     out.result(object, || {

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use raftbank_frontend::words;
+use raftbank_client::words;
 use raftbank_ledger::Asset;
 use serde_json::{Value, json};
 

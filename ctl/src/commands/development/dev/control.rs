@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use raftbank_frontend::supervisor::send;
+use raftbank_client::supervisor::send;
 use tokio::time::timeout;
 
 use crate::failure::Failure;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use raftbank_api::{Interest, WatchEvent, codes};
 use raftbank_client::NodeClient;
-use raftbank_frontend::availability::stopped_nodes;
+use raftbank_client::availability::stopped_nodes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;

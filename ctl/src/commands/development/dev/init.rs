@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use serde_json::json;
 
 use super::cluster::Cluster;

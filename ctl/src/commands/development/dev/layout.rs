@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use raftbank_api::relay_list::LISTED_MAX;
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use raftbank_ledger::NodeName;
 use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use raftbank_api::WatchEvent;
+use raftbank_client::faults::Faults;
 use raftbank_client::{RelayClient, when};
-use raftbank_frontend::faults::Faults;
 use raftbank_os::time::now_ms;
 use serde_json::{Value, json};
 use tokio::time::timeout;

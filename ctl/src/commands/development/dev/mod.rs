@@ -23,7 +23,7 @@ mod supervisor;
 use std::path::Path;
 use std::time::Duration;
 
-use raftbank_frontend::words::counted;
+use raftbank_client::words::counted;
 use tokio::time::sleep;
 
 pub use self::args::DevAction;

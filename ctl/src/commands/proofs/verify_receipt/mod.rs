@@ -19,8 +19,7 @@ use self::facts::{Fact, State};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, unproven};
-use crate::output::Out;
-use crate::output::describe;
+use crate::output::{Out, describe};
 
 /// `verify-receipt`.
 #[derive(Clone, Debug, Args)]
@@ -146,7 +145,7 @@ impl Proven {
                 out.green("proven:"),
                 self.sentence,
                 names.join(", "),
-                raftbank_frontend::words::counted(self.nodes, "node"),
+                raftbank_client::words::counted(self.nodes, "node"),
                 raftbank_proofs::origin(cluster_id)
             );
             if self.facts.is_empty() { result } else { self.with_summary_and_facts(result, out) }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_frontend::words::listed;
+use raftbank_client::words::listed;
 use raftbank_ledger::{
     Account, AccountState, Asset, Attestation, Balance, Day, Entry, LineKind, MovementRecord, Operation, Outcome,
 };

@@ -8,8 +8,8 @@ use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, Refusal, RequestId};
+use raftbank_client::payment::State;
 use raftbank_client::{AccountSummary, ApiError, Calendar, Culprit, Posting, Span, StatementHeader, account as name};
-use raftbank_frontend::payment::State;
 use serde::Deserialize;
 
 use crate::api::statement;

@@ -3,7 +3,7 @@
 use std::f64::consts::{PI, TAU};
 
 use maud::{Markup, html};
-use raftbank_frontend::members::{FORKED, Member, UNREACHABLE};
+use raftbank_client::members::{FORKED, Member, UNREACHABLE};
 
 use super::status_poller::Snapshot;
 

@@ -13,8 +13,8 @@ use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::PaymentDetails;
 use raftbank_client::ledger::{Entry, EntryLine, LineKind, Metadata, Operation, Outcome, Pending, RequestId};
+use raftbank_client::payment::{Progress, Summary, amount_caveats, retain_lines_of};
 use raftbank_client::text::visible;
-use raftbank_frontend::payment::{Progress, Summary, amount_caveats, retain_lines_of};
 use serde::Deserialize;
 
 use self::movements::Movements;

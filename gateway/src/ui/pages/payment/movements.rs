@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use raftbank_client::ledger::{Account, EntryLine, LineKind, Outcome, Pending, RequestId, Step};
+use raftbank_client::payment::State;
 use raftbank_client::{Moved, RefundablePart};
-use raftbank_frontend::payment::State;
 
 use crate::ui::shared::activity::{parties, step_kind, steps_of};
 use crate::ui::shared::amounts::{balance, grouped, money};

@@ -1,7 +1,7 @@
 //! Translates a filter's type and state into tags, by which the node skips requests that cannot match.
 
 use raftbank_client::api::{TagClause, Tags};
-use raftbank_frontend::payment::main_step;
+use raftbank_client::payment::main_step;
 
 use super::filter::{Filter, Type};
 

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 use raftbank_client::ledger::{Asset, Assets, Author, Day, LineKind, Money};
+use raftbank_client::payment::State;
 use raftbank_client::{Decimal, check_height};
-use raftbank_frontend::payment::State;
 use serde::Deserialize;
 
 use super::row::Row;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use raftbank_client::ledger::{Account, Asset, Balance, Day, EntryLine, LineKind, Request, Step};
+use raftbank_client::payment::{Summary, listed_day};
 use raftbank_client::{ApiError, Calendar, Moved, NodeClient, headline_amounts, principal_lines};
-use raftbank_frontend::payment::{Summary, listed_day};
 
 use crate::rights::{Rights, Scope};
 use crate::ui::shared::activity;

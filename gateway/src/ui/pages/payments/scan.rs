@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use raftbank_client::api::{LineFilter, LineSearch, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TaggedSearch, When};
 use raftbank_client::ledger::{Account, LineKind, accounts_named};
+use raftbank_client::payment::State;
 use raftbank_client::{ApiError, Calendar, Matcher, Moved, NodeClient, SearchPage, Span};
-use raftbank_frontend::payment::State;
 
 use super::clauses::clauses;
 use super::filter::{Filter, Type};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_ledger::{Account, AccountState, Asset, Assets};
 
 use super::code;
-use crate::{AccountDetails, AccountNow, ApiError, NodeClient, TrialBalance};
+use crate::{AccountDetails, AccountNow, NodeClient, TrialBalance};
 
 bodies! {
     /// An account.
@@ -126,15 +126,7 @@ impl From<&AccountDetails> for BalanceBody {
     }
 }
 
-impl NodeClient {
-    /// Reads this account again with [`NodeClient::account_details`], with the same consistency.
-    ///
-    /// # Errors
-    /// As [`Client::ask`](crate::Client::ask).
-    pub async fn balance_body(&self, now: &AccountNow) -> Result<BalanceBody, ApiError> {
-        Ok(BalanceBody::from(&self.account_details(&now.name, now.local).await?))
-    }
-}
+impl NodeClient {}
 
 impl From<&TrialBalance> for AccountsBody {
     fn from(TrialBalance { height, rows, sums }: &TrialBalance) -> Self {

@@ -130,7 +130,7 @@ impl From<&StatusReply> for StatusBody {
 }
 
 impl From<&Finding> for FindingBody {
-    fn from(Finding { check, level, message, remedy }: &Finding) -> Self {
+    fn from(Finding { check, level, message, remedy, .. }: &Finding) -> Self {
         let level = level.as_str().to_owned();
         Self { check: check.clone(), level, message: message.clone(), remedy: remedy.clone() }
     }

@@ -37,7 +37,10 @@ pub use chain::{
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
-pub use request::{HeldBody, HoldChangeBody, RefundableBody, RequestBody, ReversalBody};
+pub use request::{
+    HeldBody, HoldChangeBody, PaymentAmountBody, PaymentSummaryBody, RefundableBody, RefundedToBody, RequestBody,
+    ReversalBody,
+};
 pub use storage::{BackupBody, ScrubBody, StorageBody};
 pub use totals::{TotalBody, TotalsBody};
 pub use turnover::{TurnoverBody, TurnoverRowBody};

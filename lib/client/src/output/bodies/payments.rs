@@ -167,6 +167,10 @@ bodies! {
         asset: String,
         /// Creator of a four-eyes hold, who cannot post it.
         not_by: String,
+        /// The metadata of the request that placed the hold, if it has any. Only in `GET /v1/holds/{id}`, and in the
+        /// event that ends the hold.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        metadata: BTreeMap<String, String>,
     }
 
     /// A list of holds.
@@ -292,6 +296,7 @@ impl HoldBody {
             status: pending.status.code().to_owned(),
             asset: code(pending.amount.asset),
             not_by: pending.not_by.as_ref().map(ToString::to_string),
+            metadata: None,
         }
     }
 }

@@ -31,6 +31,52 @@ bodies! {
         hold: HeldBody,
         /// For a linked transfer or a transaction: each movement that can be refunded.
         refundable: Vec<RefundableBody>,
+        /// The payment's amount, state and refunds; absent if the request has no amount.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        payment: PaymentSummaryBody,
+        /// Present and true if no quorum has confirmed this answer, so later changes may be missing.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        stale: bool,
+    }
+
+    /// A payment's state and amounts, as the web UI shows them. They cover only the movements that the caller may see.
+    struct PaymentSummaryBody {
+        /// `completed`, `pending`, `awaiting_approval`, `partly_captured`, `captured`, `voided`, `expired`,
+        /// `partly_refunded`, `refunded`, `future_dated` or `declined`.
+        state: String,
+        /// One for each asset.
+        amounts: Vec<PaymentAmountBody>,
+        /// Who got how much back; empty if nothing was refunded.
+        refunded_to: Vec<RefundedToBody>,
+    }
+
+    /// What the refunds of a payment have returned to one account.
+    struct RefundedToBody {
+        /// The account that got money back.
+        account: String,
+        /// The sum of all refunds to this account.
+        amount: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        asset: String,
+    }
+
+    /// A payment's figures in one asset. Money that is only passed on, such as a fee out of the seller's share, is left out.
+    struct PaymentAmountBody {
+        /// What the payers pay. For a hold: what it has captured and still holds, or else what it has released.
+        amount: String,
+        /// How much of `amount` went back to the accounts that funded the payment. A refund to an account that only passed
+        /// the money on does not count here, so this can be 0 in the state `partly_refunded`. `refunded_to` says who got
+        /// what.
+        refunded: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        asset: String,
+        /// How much of `amount` is still on hold, or was never moved; absent if all of it has moved.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        unpaid: String,
     }
 
     /// One movement of a payment, and how much of it was refunded. A draw has one for each source that paid.
@@ -93,6 +139,8 @@ bodies! {
         changes: Vec<HoldChangeBody>,
         /// True if older ones were omitted; absent otherwise.
         more_changes: bool,
+        /// Creator of a four-eyes hold, who cannot post it.
+        not_by: String,
     }
 
     /// A capture or an adjustment of a hold.
@@ -140,6 +188,8 @@ impl From<&Shown> for RequestBody {
             reversals: returned.map(|Returned { parts, .. }| parts.iter().map(part).collect()),
             hold: hold.as_ref().map(HeldBody::from),
             refundable: has_parts.then(|| refundable.iter().map(RefundableBody::from).collect()),
+            payment: None,
+            stale: None,
         }
     }
 }
@@ -178,6 +228,7 @@ impl From<&Hold> for HeldBody {
             ended_ms,
             changes: (!changes.is_empty()).then(|| changes.iter().map(HoldChangeBody::from).collect()),
             more_changes: has_more_changes.then_some(true),
+            not_by: pending.not_by.as_ref().map(ToString::to_string),
         }
     }
 }

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::CsvWriter;
 use crate::text::{cell, text_cell, visible_json, write_row};
-use crate::{Payment, Report, Span, when};
+use crate::when;
 
 /// The columns of payments in a spreadsheet.
 pub const PAYMENT_COLUMNS: [&str; 13] =
@@ -63,32 +62,6 @@ pub enum Audience {
     Program,
     /// A spreadsheet, from which ids such as `0017` must be protected. The caller adds [`BOM`](crate::text::BOM).
     Spreadsheet,
-}
-
-/// One row for each movement of these payments.
-pub fn payments_csv(payments: &[Payment], audience: Audience) -> String {
-    let has_metadata = payments.iter().any(|payment| !payment.metadata.is_empty());
-    let writer = CsvWriter::new(audience, has_metadata);
-    let mut text = String::new();
-    writer.payment_header(&mut text);
-    for payment in payments {
-        writer.payment(&mut text, payment);
-    }
-    text
-}
-
-/// A statement over `span`, whose first and last rows are the opening and the closing balance.
-pub fn statement_csv(report: &Report, span: Span, audience: Audience) -> String {
-    let has_metadata = report.movements().any(|posting| !posting.metadata.is_empty());
-    let mut writer = CsvWriter::new(audience, has_metadata);
-    let mut text = String::new();
-    writer.posting_header(&mut text);
-    writer.opening(&mut text, span, report.asset, report.opening);
-    for posting in report.movements() {
-        writer.posting(&mut text, posting, report.asset);
-    }
-    writer.closing(&mut text, span, report.asset, report.closing);
-    text
 }
 
 /// A header and the rows. A last column `metadata`, in JSON, is added only if a row has any, so that the importers of a

@@ -13,7 +13,7 @@ use std::fmt::Write;
 use raftbank_api::ApiError;
 
 pub use self::account_types::AccountTypes;
-pub use self::csv::{Audience, payments_csv, statement_csv};
+pub use self::csv::Audience;
 pub use self::csv_writer::CsvWriter;
 pub use self::stream::JournalStream;
 use crate::{NodeClient, Span};

@@ -16,7 +16,7 @@ pub use self::kind::{LineKind, StepSummary};
 pub use self::related::{HoldRef, RelatedHold};
 use super::asset::Money;
 use super::outcome::Outcome;
-use super::request::{Effect, Leg, Line, Metadata, Operation, Original, Request, Step, Transaction};
+use super::request::{Effect, Leg, Metadata, Operation, Original, Request, Step, Transaction};
 use crate::chain::block::Entry;
 use crate::names::{Account, RequestId};
 
@@ -148,22 +148,6 @@ pub(crate) fn of_transfer(operation: &Operation, outcome: Outcome) -> Option<Ent
 #[inline]
 pub(crate) fn of_operation<'a>(operation: &'a Operation, hold: Option<HoldRef<'a>>, each: impl FnMut(EntryLine<'a>)) {
     Interpreter { is_committed: true, holds: |_: &RequestId| hold }.operation(None, operation, each);
-}
-
-impl Transaction {
-    /// Its lines, in order, as far as they need no lookup. Posts, voids and refunds have lines only in a committed
-    /// entry. [`Entry::lines`] says more, and covers every verb.
-    pub fn lines(&self) -> Vec<Line<'_>> {
-        let mut all = Vec::new();
-        Interpreter { is_committed: true, holds: |_: &RequestId| None }.transaction(self, |line| {
-            let EntryLine { step, from: Cow::Borrowed(from), to: Cow::Borrowed(to), amount, memo, .. } = line else {
-                unreachable!("steps name their accounts")
-            };
-            let part = line.refunded_step.unwrap_or(0);
-            all.push(Line { number: step, step: &self.steps[step], part, from, to, amount, memo });
-        });
-        all
-    }
 }
 
 impl Step {

@@ -1,6 +1,6 @@
 //! The steps of a transaction.
 
-use super::{Leg, Operation};
+use super::Leg;
 use crate::money::asset::{Asset, Money};
 use crate::money::verb::{Verb, WALLET_LEVEL};
 use crate::names::{Account, RequestId};
@@ -159,23 +159,5 @@ impl Step {
             | Self::Adjust { .. }
             | Self::Open { .. } => WALLET_LEVEL,
         }
-    }
-
-    /// The single request that does the same, with the same rules and rights, if there is one.
-    pub fn operation(&self) -> Option<Operation> {
-        Some(match self.clone() {
-            Self::Transfer(Leg { from, to, amount, memo }) => Operation::Transfer { from, to, amount, memo },
-            Self::Hold { leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes, .. } => {
-                Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
-            }
-            Self::Post { hold, amount, memo } => Operation::Post { pending: hold, amount, memo },
-            Self::Void { hold } => Operation::Void { pending: hold },
-            Self::Open { account, asset, overdraft } => Operation::Open { account, asset, overdraft },
-            Self::Refund { .. }
-            | Self::ForcedTransfer(_)
-            | Self::Draw { .. }
-            | Self::PartialPost { .. }
-            | Self::Adjust { .. } => return None,
-        })
     }
 }

@@ -59,25 +59,6 @@ pub struct Failure {
     pub account: Option<Account>,
 }
 
-/// A transaction as a statement shows it: one line for each transfer and hold, and for each [`Effect`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Line<'a> {
-    /// The step's number.
-    pub number: usize,
-    /// The step.
-    pub step: &'a Step,
-    /// See [`Effect::part`].
-    pub part: usize,
-    /// The payer.
-    pub from: &'a Account,
-    /// The payee.
-    pub to: &'a Account,
-    /// The amount moved, reserved or released.
-    pub amount: Money,
-    /// The step's memo. A refund without one has the original's, if the transaction carries that.
-    pub memo: &'a str,
-}
-
 impl Transaction {
     /// A transaction that has not been executed. The originals may come in any order, and repeat.
     pub fn new(steps: Vec<Step>, mut originals: Vec<Original>) -> Self {

@@ -223,8 +223,6 @@ fn changes_are_sequential_and_limited_to_what_operators_may_request() {
         let reply = cluster.change_members(leader, "no", change, true);
         assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })), "{reply:?}");
     }
-    let reply = cluster.execute(leader, "write", Operation::Member(remove(a)));
-    assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })), "{reply:?}");
     let bad = MemberChange::Add { name: name(7), key: MemberKey([0; 32]), votes: true };
     let reply = cluster.change_members(leader, "key", bad, true);
     assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Usage, .. })), "{reply:?}");

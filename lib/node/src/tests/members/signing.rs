@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::testing::{TICK_MS, linked};
+use raftbank_api::relay_problem::{Reason, RelayProblem, RelayRefusal};
 use raftbank_api::{LeaderRequest, Write};
 
 /// Submits a change without letting time pass, and returns its token.
@@ -135,11 +136,10 @@ fn removed_node_asks_to_be_stopped_only_on_proof() {
     let (mut cluster, leader) = with_unsigned_removal();
     let removed = 1 - leader;
     cluster.isolate(removed);
-    let cases =
-        [("this relay missed member changes", "keep it"), ("this node's key is not in the member list", "stop it")];
-    for (refusal, advice) in cases {
+    let cases = [(Reason::Problem(RelayProblem::StaleMembers), "keep it"), (Reason::Delisted, "stop it")];
+    for (reason, advice) in cases {
         let LinkChange::Relays(mut relays) = linked(false) else { unreachable!() };
-        relays[0].refused = Some(refusal.to_owned());
+        relays[0].refused = Some(RelayRefusal::new(reason, "no"));
         cluster.event(removed, Event::Link(LinkChange::Relays(relays)));
         cluster.run_ms(3_000);
         let finding = cluster.status(removed).findings.into_iter().find(|finding| finding.check == "cluster.removed");

@@ -1,5 +1,6 @@
 //! The checks that need the network: this machine's address, its ports, and whether the member has run before.
 
+use raftbank_api::relay_problem::RelayRefusal;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
@@ -81,7 +82,7 @@ struct Answers<'a> {
     /// At least one relay has said that no running member knows the new one.
     is_answered: bool,
     /// The relays that serve another cluster, with their refusals.
-    foreign: Vec<(&'a Address, String)>,
+    foreign: Vec<(&'a Address, RelayRefusal)>,
     /// The relays that could not be reached, each as `ADDRESS (REASON)`.
     unreachable: Vec<String>,
 }
@@ -110,13 +111,13 @@ fn to_async(listener: &TcpListener) -> io::Result<tokio::net::TcpListener> {
     tokio::net::TcpListener::from_std(listener.try_clone()?)
 }
 
-fn is_foreign(why: &str) -> bool {
-    matches!(RelayProblem::of(why), Some(RelayProblem::OtherCluster | RelayProblem::WrongSecret))
+fn is_foreign(why: &RelayRefusal) -> bool {
+    matches!(why.problem(), Some(RelayProblem::OtherCluster | RelayProblem::WrongSecret))
 }
 
-fn refusal(bundle: &Bundle, relay: &Address, why: &str) -> Failure {
-    let message = format!("the relay at {relay} refuses {}: {}", bundle.node, printable(why, REASON_BYTES_MAX));
-    let next = match RelayProblem::of(why) {
+fn refusal(bundle: &Bundle, relay: &Address, why: &RelayRefusal) -> Failure {
+    let message = format!("the relay at {relay} refuses {}: {why}", bundle.node);
+    let next = match why.problem() {
         Some(problem @ RelayProblem::OtherVersion) => vec![problem.remedy()],
         _ => bundle.renewal(),
     };

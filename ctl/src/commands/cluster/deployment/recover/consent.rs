@@ -3,7 +3,7 @@
 //! No program can tell a member that is lost from one that is merely cut off, so the operator must say which it is.
 //! Neither `--yes` nor `--force` says that.
 
-use raftbank_frontend::words::listed;
+use raftbank_client::words::listed;
 
 use super::RecoverArgs;
 use crate::failure::Failure;

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use raftbank_api::StatusReply;
+use raftbank_client::words::listed;
 use raftbank_client::{NodeClient, when};
-use raftbank_frontend::words::listed;
 use serde_json::{Value, json};
 
 use super::comparison::{Comparison, Condition, Origin, Place, Source};
@@ -15,8 +15,7 @@ use crate::commands::cluster::deployment::address::Placement;
 use crate::commands::cluster::deployment::bundle::Bundle;
 use crate::commands::cluster::deployment::copy;
 use crate::commands::cluster::restore::shell_path;
-use crate::output::fit;
-use crate::output::{Out, note, table};
+use crate::output::{Out, fit, note, table};
 
 const LINE_WIDTH: usize = 79;
 

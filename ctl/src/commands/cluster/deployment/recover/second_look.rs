@@ -4,7 +4,7 @@
 //! its own a moment later, or while the question is open. Each command therefore stops its own node first, and then
 //! checks that the other survivors still answer. Of two such commands, at least one finds the other's node gone.
 
-use raftbank_frontend::words::listed;
+use raftbank_client::words::listed;
 
 use super::local_node::{LocalNode, NodeState};
 use crate::failure::Failure;

@@ -1,5 +1,6 @@
 //! Finds the members and the backups that the ledger could be recovered from.
 
+use raftbank_api::relay_problem::RelayRefusal;
 use std::path::Path;
 
 use raftbank_api::relay_problem::{RelayProblem, is_delisted};
@@ -98,7 +99,7 @@ fn old_cluster_in(report: &SurvivorReport) -> Vec<OldCluster> {
         None => {}
     }
     for relay in &report.refusals {
-        match relay.refused.as_deref().and_then(RelayProblem::of) {
+        match relay.refused.as_ref().and_then(RelayRefusal::problem) {
             Some(RelayProblem::OtherCluster) => facts.push(OldCluster::HasSuccessor(relay.address.clone())),
             Some(RelayProblem::WrongSecret) => facts.push(OldCluster::MayHaveSuccessor(relay.address.clone())),
             Some(RelayProblem::OtherVersion) => facts.push(OldCluster::HasOtherVersion(relay.address.clone())),
@@ -184,7 +185,7 @@ mod tests {
         let refusal = |address: &str, problem: RelayProblem| RelayConnection {
             address: address.to_owned(),
             connected: false,
-            refused: Some(problem.message("why")),
+            refused: Some(problem.refusal("why")),
         };
         let report = SurvivorReport {
             leader: Some("n2 leads it".to_owned()),

@@ -1,8 +1,9 @@
 //! Reads, probes and changes the cluster's relay list through a node.
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::time::Duration;
 
-use raftbank_api::relay_list::{ListedRelay, MOVING, PORTABLE_MAX, RELAYS_CHANGED, RelayList, RelaysReply, command};
+use raftbank_api::relay_list::{ListedRelay, MOVING, RELAYS_CHANGED, RelayList, RelaysReply, SEEDS_MAX, command};
 use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, RelayListRequest, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_wire::dial::Dialer;
@@ -107,7 +108,7 @@ impl Cluster {
     }
 
     /// The step for running members that do not follow the list. They take three relays: the newest of the members'.
-    pub fn advice_for_old_members(&self) -> Option<String> {
+    pub fn advice_for_stragglers(&self) -> Option<String> {
         let old = self.behind(true);
         if old.is_empty() {
             return None;
@@ -118,7 +119,7 @@ impl Cluster {
         let who = old.join(", ");
         Some(format!(
             "{who} did not take the relay list. Run on each in turn once the relays are running: {}",
-            command(current[current.len().saturating_sub(PORTABLE_MAX)..].iter().copied())
+            command(current[current.len().saturating_sub(SEEDS_MAX)..].iter().copied())
         ))
     }
 }
@@ -129,11 +130,12 @@ pub fn addresses(list: &RelayList) -> impl Iterator<Item = &str> {
 
 /// Returns why each address does not work. Only a node can tell whether it would be admitted; without one, an open port
 /// passes.
-pub async fn probe(node: Option<&NodeClient>, addresses: Vec<String>) -> Result<Vec<Option<String>>, Failure> {
+pub async fn probe(node: Option<&NodeClient>, addresses: Vec<String>) -> Result<Vec<Option<RelayRefusal>>, Failure> {
     let Some(node) = node else {
         let mut problems = Vec::new();
         for address in &addresses {
-            problems.push(connect(address).await.err());
+            let problem = connect(address).await.err();
+            problems.push(problem.map(|message| RelayRefusal { reason: Reason::Other, message }));
         }
         return Ok(problems);
     };

@@ -76,7 +76,7 @@ pub async fn enlist(node: &NodeClient, arrival: Arrival<'_>) -> Result<(Cluster,
             Err(failure) if failure.code == RELAYS_CHANGED && attempts < ATTEMPTS_MAX => attempts += 1,
             Err(failure) => return Err(failure),
             Ok(cluster) => {
-                let advice = if is_moved { cluster.advice_for_old_members() } else { None };
+                let advice = if is_moved { cluster.advice_for_stragglers() } else { None };
                 return Ok((cluster, advice));
             }
         }

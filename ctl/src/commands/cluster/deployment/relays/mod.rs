@@ -8,7 +8,7 @@ pub mod placement;
 mod probes;
 
 use clap::Args;
-use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, command, needed};
+use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, SEEDS_MAX, command, needed};
 use raftbank_api::{MemberPart, codes};
 use raftbank_client::NodeClient;
 use serde_json::json;
@@ -151,7 +151,7 @@ fn is_own_relay_unused(cluster: &Cluster) -> bool {
 
 /// A node that is stopped can only be given addresses in its configuration.
 async fn configure_only(mut file: ConfigFile, relays: &[Address], force: bool) -> Result<String, Failure> {
-    if relays.len() > PORTABLE_MAX {
+    if relays.len() > SEEDS_MAX {
         return Err(Failure::usage("bad_relay", "more than three relays need a running node"));
     }
     let mut probes = Probes::run(None, relays).await?;
@@ -164,7 +164,7 @@ async fn configure_only(mut file: ConfigFile, relays: &[Address], force: bool) -
     }
     file.write()?;
     systemd::control(&["try-restart", NODE]).await?;
-    Ok("the node was stopped or outdated, so only its configuration has changed. To set the cluster's list, repeat this \
+    Ok("the node was stopped, so only its configuration has changed. To set the cluster's list, repeat this \
         command on a running member"
         .to_owned())
 }
@@ -182,7 +182,7 @@ async fn local(relays: &[Address]) -> Vec<usize> {
 }
 
 /// Rewrites `relay.addresses`: the operator's unlisted addresses, the connections that a member may still need, and then
-/// the list, within the limit of a rollback to 0.4.0.
+/// the list. The node learns any others from those.
 fn configure(file: &mut ConfigFile, cluster: &Cluster, relays: &[Address], is_direct: bool) -> Result<(), Failure> {
     let connected = cluster.status.relays.iter().filter(|relay| relay.connected);
     let routes = connected.filter_map(|relay| relay.address.parse::<Address>().ok());
@@ -192,12 +192,12 @@ fn configure(file: &mut ConfigFile, cluster: &Cluster, relays: &[Address], is_di
     let mut pinned = file.pinned_relays()?.unwrap_or_else(|| if is_direct { Vec::new() } else { routes.clone() });
     pinned.retain(|address| !relays.contains(address));
     let seeds = routes.iter().chain(relays).filter(|address| !pinned.contains(address));
-    let all: Vec<Address> = pinned.iter().chain(seeds).take(PORTABLE_MAX.max(pinned.len())).cloned().collect();
+    let all: Vec<Address> = pinned.iter().chain(seeds).take(SEEDS_MAX.max(pinned.len())).cloned().collect();
     file.set_relays_pinning(&all, &pinned)
 }
 
 fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
-    let mut next = Vec::from_iter(cluster.advice_for_old_members());
+    let mut next = Vec::from_iter(cluster.advice_for_stragglers());
     if !cluster.relays.list.is_confirmed() {
         next.push(
             "no quorum has stored this list yet, so any other list that a quorum has stored meanwhile will replace it"
@@ -226,11 +226,6 @@ fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
             "{}. Run bankctl doctor on those members, and leave all relays running while bankctl status reports this",
             moving.message
         ));
-    }
-    if !dropped.is_empty() {
-        next.push(
-            "before you roll a node back to 0.4.0, put up to three of these relays in its relay.addresses".into(),
-        );
     }
     next
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::MemberPart;
-use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, PORTABLE_MAX, RelaysReply, host, is_loopback, needed};
+use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, RelaysReply, SEEDS_MAX, host, is_loopback, needed};
 
 use crate::commands::cluster::deployment::address::{Address, Placement, RELAY_PORT};
 
@@ -29,9 +29,9 @@ pub fn is_one_machine(relays: &[ListedRelay]) -> bool {
 
 /// The relays for the bundle of the member at `own`: the first ones, and its own. It learns the rest.
 pub fn relays_for_bundle(relays: &[Address], own: &Address) -> Vec<Address> {
-    let mut first: Vec<Address> = relays.iter().take(PORTABLE_MAX).cloned().collect();
+    let mut first: Vec<Address> = relays.iter().take(SEEDS_MAX).cloned().collect();
     if relays.contains(own) && !first.contains(own) {
-        first[PORTABLE_MAX - 1] = own.clone();
+        first[SEEDS_MAX - 1] = own.clone();
     }
     first
 }

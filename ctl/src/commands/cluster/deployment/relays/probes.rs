@@ -1,5 +1,6 @@
 //! Probes the relays of a new list, and refuses a list that would not work.
 
+use raftbank_api::relay_problem::RelayRefusal;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ pub async fn check_distinct(relays: &[Address]) -> Result<(), Failure> {
 pub struct Probes {
     addresses: Vec<String>,
     /// For each address, why it does not work.
-    problems: Vec<Option<String>>,
+    problems: Vec<Option<RelayRefusal>>,
     /// The index of the address at which this machine's relay is to be started. Its failed probe is no obstacle.
     pub to_start: Option<usize>,
 }
@@ -107,7 +108,7 @@ impl Probes {
     }
 
     fn refusal(&self, failures: &[String]) -> Failure {
-        let repair = self.problems.iter().flatten().find_map(|why| RelayProblem::of(why)).map(RelayProblem::remedy);
+        let repair = self.problems.iter().flatten().find_map(RelayRefusal::problem).map(RelayProblem::remedy);
         let start = "to start a relay on a member, run this command there, with one new relay at a time";
         let next = vec![repair.unwrap_or_else(|| start.to_owned()), "to set the list anyway, add --force".to_owned()];
         Failure { next, ..Failure::usage("no_relay", format!("{}; the list is unchanged", failures.join("; "))) }

@@ -22,11 +22,6 @@ pub type Fact = (String, String);
 
 /// Describes a request that only reserves money.
 pub const ONLY_HELD: &str = "a hold, not yet a payment";
-/// The names of the operations and steps that pay. The chain keeps its own words: `credit` is a deposit, `debit` a
-/// withdrawal, `post` a capture, `pending` a hold and `reverse` a refund.
-const PAYMENTS: [&str; 6] = ["transfer", "credit", "debit", "linked", "post", "draw"];
-/// The names of the operations and steps that leave a hold open.
-const HOLDS: [&str; 3] = ["pending", "hold", "adjust"];
 const LATER_REFUNDS: &str = "whether it was refunded later";
 const LATER_CHANGES: &str = "whether a hold was later adjusted, captured, voided or expired";
 
@@ -85,7 +80,7 @@ pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<F
         let account = failure.account.as_ref().map(|account| format!(", account {account}")).unwrap_or_default();
         rows.push("refused at", format!("step {}{account}", failure.step));
     }
-    if does_any(request, &PAYMENTS) || does_any(request, &["reverse"]) {
+    if has_step(request, Step::moves_money) {
         rows.push("value date", value_date(request.date, time_ms));
     }
     rows.operation(operation, &request.metadata);
@@ -95,7 +90,7 @@ pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<F
     if let Some(limit) = &request.limit {
         rows.facts.push(of_limit(limit));
     }
-    for original in originals(operation) {
+    for original in operation.originals() {
         rows.facts.extend(of_original(original));
     }
     rows.push("request id", request.id.as_str());
@@ -115,43 +110,33 @@ fn not_shown(entry: &Entry, proven: &[MovementRecord]) -> Vec<String> {
         texts.extend(hold_not_shown(&request.operation));
     }
     let is_committed = entry.outcome == Outcome::Committed;
-    if is_committed && does_any(request, &PAYMENTS) {
+    if is_committed && has_step(request, is_payment) {
         texts.push(LATER_REFUNDS.to_owned());
     }
-    if is_committed && leaves_hold(request) {
+    if is_committed && has_step(request, leaves_hold) {
         texts.push(LATER_CHANGES.to_owned());
     }
-    if does_any(request, &["attest"]) {
+    if matches!(request.operation, Operation::Attest(_)) {
         texts.push("accounts under other names, and whether reserves back these balances".to_owned());
         texts.push("totals by value date: a payment counts from when it is recorded".to_owned());
     }
-    if !is_committed && !originals(&request.operation).is_empty() {
+    if !is_committed && !request.operation.originals().is_empty() {
         texts.push("whether the original is in the ledger as quoted".to_owned());
     }
     texts
 }
 
-/// Whether the request, or a step of its transaction, is recorded under one of these names.
-fn does_any(request: &Request, names: &[&str]) -> bool {
-    match request.transaction() {
-        Some(transaction) => transaction.steps.iter().any(|step| names.contains(&step.op())),
-        None => names.contains(&request.verb()),
-    }
+/// Whether the request has a step of this kind.
+fn has_step(request: &Request, is_wanted: impl Fn(&Step) -> bool) -> bool {
+    request.steps().iter().any(is_wanted)
 }
 
-fn leaves_hold(request: &Request) -> bool {
-    let is_partial = |step: &Step| matches!(step, Step::PartialPost { .. });
-    does_any(request, &HOLDS)
-        || request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_partial))
+fn is_payment(step: &Step) -> bool {
+    step.moves_money() && !matches!(step, Step::Refund { .. })
 }
 
-/// The earlier payments that a refund quotes.
-fn originals(operation: &Operation) -> Vec<&Original> {
-    match operation {
-        Operation::Reverse { original, .. } => vec![original],
-        Operation::Transaction(transaction) => transaction.originals.iter().collect(),
-        _ => Vec::new(),
-    }
+fn leaves_hold(step: &Step) -> bool {
+    matches!(step, Step::Hold { .. } | Step::Adjust { .. } | Step::PartialPost { .. })
 }
 
 /// The facts of an account after a block of this time.
@@ -380,7 +365,7 @@ fn action(operation: &Operation) -> String {
     // The operations that use this have a single movement, and name its accounts without the help of a hold.
     let moved = || {
         let mut text = String::new();
-        movements(operation, None, |each| text = movement(each.amount, each.from, each.to));
+        movements(operation, None, |each| text = movement(each.amount, &each.from, &each.to));
         text
     };
     let named = |account: &Account, asset: &Asset| {

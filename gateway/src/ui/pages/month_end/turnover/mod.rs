@@ -10,8 +10,7 @@ use raftbank_client::api::{TURNOVER_ROWS_MAX, TurnoverGroup};
 use raftbank_client::journal::Audience;
 use raftbank_client::ledger::{Account, Day};
 use raftbank_client::text::BOM;
-use raftbank_client::{ReportPrefix, TurnoverReport, TurnoverRow};
-use raftbank_frontend::turnover::count_accounts;
+use raftbank_client::{ReportPrefix, TurnoverReport, TurnoverRow, count_accounts};
 
 use super::ReportParams;
 use crate::api::turnover::report;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use raftbank_client::RelayClient;
-use raftbank_client::api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply};
+use crate::RelayClient;
+use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply};
 use tokio::time::timeout;
 
 /// The partition and the link faults.

@@ -1,83 +1,23 @@
 //! A payment's amount and state, as [`Summary`] defines them: in JSON and in a sentence.
 
-use raftbank_client::bodies::RequestBody;
-use raftbank_client::ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
-use raftbank_client::{Calendar, Shown};
+use crate::bodies::{PaymentAmountBody, PaymentSummaryBody, RefundedToBody, RequestBody};
+use crate::{Calendar, Shown};
+use raftbank_ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
 use raftbank_query::summary::RefundedTo;
 pub use raftbank_query::summary::{Progress, State, Summary, main_step};
 pub use raftbank_query::{listed_day, refund_balances};
-use serde::Serialize;
 
 use crate::words::{counted, listed};
 
 /// The most recipients of refunds that a sentence names.
 const RECIPIENTS_NAMED_MAX: usize = 8;
 
-/// A request with its summary. [`RequestBody`] is released, and so cannot gain a field.
-#[derive(Clone, Debug, Serialize)]
-pub struct RequestWithPayment {
-    /// The request.
-    #[serde(flatten)]
-    pub request: RequestBody,
-    /// Absent if the request has no amount.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub payment: Option<PaymentSummaryBody>,
-}
-
-/// A payment's state and amounts, as the web UI shows them. They cover only the movements that the caller may see.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct PaymentSummaryBody {
-    /// `completed`, `pending`, `awaiting_approval`, `partly_captured`, `captured`, `voided`, `expired`,
-    /// `partly_refunded`, `refunded`, `future_dated` or `declined`.
-    pub state: String,
-    /// One for each asset.
-    pub amounts: Vec<PaymentAmountBody>,
-    /// Who got how much back; empty if nothing was refunded. Absent before 0.8.0.
-    #[cfg_attr(feature = "openapi", schema(required = false))]
-    pub refunded_to: Vec<RefundedToBody>,
-}
-
-/// What the refunds of a payment have returned to one account.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct RefundedToBody {
-    /// The account that got money back.
-    pub account: String,
-    /// Asset code; absent if the ledger has no assets.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "openapi", schema(nullable = false))]
-    pub asset: Option<String>,
-    /// The sum of all refunds to this account.
-    pub amount: String,
-}
-
-/// A payment's figures in one asset. Money that is only passed on, such as a fee out of the seller's share, is left out.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct PaymentAmountBody {
-    /// Asset code; absent if the ledger has no assets.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "openapi", schema(nullable = false))]
-    pub asset: Option<String>,
-    /// What the payers pay. For a hold: what it has captured and still holds, or else what it has released.
-    pub amount: String,
-    /// How much of `amount` is still on hold, or was never moved; absent if all of it has moved.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "openapi", schema(nullable = false))]
-    pub unpaid: Option<String>,
-    /// How much of `amount` went back to the accounts that funded the payment. A refund to an account that only passed
-    /// the money on does not count here, so this can be 0 in the state `partly_refunded`. `refunded_to` says who got
-    /// what.
-    pub refunded: String,
-}
-
-impl RequestWithPayment {
+impl RequestBody {
     /// The JSON of a request. One that states no date and moved no money has its block's day in the ledger's zone.
-    pub fn new(shown: &Shown, summary: &Summary, calendar: &Calendar) -> Self {
+    pub fn with_payment(shown: &Shown, summary: &Summary, calendar: &Calendar) -> Self {
         let entry = &shown.found.entry;
         let time_ms = shown.found.block.header.time_ms;
-        let mut request = RequestBody::from(shown);
+        let mut request = Self::from(shown);
         let date = entry.request.date.unwrap_or_else(|| listed_day(entry, time_ms, calendar.day_of(time_ms)));
         request.entry.operation.date = Some(date.to_string());
         let figures = |whole: &Money| {
@@ -100,14 +40,9 @@ impl RequestWithPayment {
                 amount: asset.show(*units),
             })
             .collect();
-        Self {
-            request,
-            payment: (!amounts.is_empty()).then(|| PaymentSummaryBody {
-                state: summary.state.code(),
-                amounts,
-                refunded_to,
-            }),
-        }
+        request.payment =
+            (!amounts.is_empty()).then(|| PaymentSummaryBody { state: summary.state.code(), amounts, refunded_to });
+        request
     }
 }
 

@@ -1,4 +1,4 @@
-use raftbank_client::api::NodeRole;
+use raftbank_api::NodeRole;
 
 use super::*;
 use crate::members::tests::node;
@@ -82,10 +82,10 @@ fn election_is_not_called_a_lost_quorum() {
 
 #[test]
 fn voter_that_only_this_follower_hears_is_no_spare() {
-    use raftbank_client::api::consensus::{CHECK_LINK, describe_unlinked};
+    use raftbank_api::consensus::CHECK_LINK;
 
     let mut follower = following("n3", "n1", ALL);
-    follower.findings.push(Finding::warning(CHECK_LINK, describe_unlinked(&["n2"]), ""));
+    follower.findings.push(Finding::warning(CHECK_LINK, "", "").about(["n2"]));
     assert_eq!(
         Verdict::of(&[follower], &[]).explanation,
         "n1 leads. n2 is cut off. One more failure would stop payments."

@@ -9,8 +9,8 @@ mod estimate;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use raftbank_client::api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth, largest_connected_group};
-use raftbank_client::api::{Finding, Level, MemberPart, StatusReply, causes};
+use raftbank_api::member_health::{Condition, LAG_MS_MAX, LeaderReport, MemberHealth, largest_connected_group};
+use raftbank_api::{Finding, Level, MemberPart, STALLED_OR_CUT_OFF, StatusReply};
 use tokio::net::UnixStream;
 
 use self::estimate::estimate;
@@ -20,9 +20,9 @@ use crate::words::{counted, listed};
 /// A verdict names at most this many voters that miss another.
 const BROKEN_LINKS_SHOWN: usize = 4;
 
-/// Follows a reassuring estimate. The number stays, because a rolling upgrade waits for it while old nodes still lead.
-const ESTIMATE_CAVEAT: &str = " This is only an estimate, because the leader's report is missing, as it is before \
-                               0.9.0. Run bankctl doctor on every voter before you stop one.";
+/// Follows a reassuring estimate.
+const ESTIMATE_CAVEAT: &str = " This is only an estimate, because the leader's report is missing. Run bankctl doctor \
+                               on every voter before you stop one.";
 
 /// Whether the cluster takes payments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -105,7 +105,7 @@ impl Verdict {
             Availability::Unknown => return,
         };
         for finding in findings {
-            causes::resolve_stalled_or_cut_off(finding, &fact);
+            finding.message = finding.message.replace(STALLED_OR_CUT_OFF, &fact);
         }
     }
 }

@@ -13,9 +13,9 @@
 //! The members alone do not show whether a replacement is halfway done: four voters may be three and a successor, five
 //! less one, or simply four. Its first change therefore gets a request id, the *marker*, that a later run can look up.
 
-use raftbank_client::api::member_health::LeaderReport;
-use raftbank_client::api::{MemberPart, StatusReply};
-use raftbank_client::ledger::VOTERS_MAX;
+use raftbank_api::member_health::LeaderReport;
+use raftbank_api::{MemberPart, StatusReply};
+use raftbank_ledger::VOTERS_MAX;
 
 /// A member, as far as a plan depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct Seat {
     pub is_working: bool,
 }
 
-/// Returns the members in a status. A leader before 0.9.0 has no report, and knows only whom it reaches.
+/// Returns the members in a status. Without the leader's report, a member works if it can be reached.
 pub fn seats(status: &StatusReply, report: Option<&LeaderReport>) -> Vec<Seat> {
     let mut seats = Vec::new();
     for member in &status.members {

@@ -1,10 +1,10 @@
-//! Stands in for the leader's report where there is none: without a leader, or with a release before 0.9.0.
+//! Stands in for the leader's report where there is none: without a leader, or before a new one has reported.
 //!
 //! A status shows only whom its node hears. So the estimate misses a voter on another machine that stores nothing.
 
-use raftbank_client::api::consensus::is_unlinked;
-use raftbank_client::api::member_health::{Condition, LeaderReport, MemberHealth};
-use raftbank_client::api::{NodeRole, StatusReply};
+use raftbank_api::consensus::CHECK_LINK;
+use raftbank_api::member_health::{Condition, LeaderReport, MemberHealth};
+use raftbank_api::{NodeRole, StatusReply};
 
 use super::has_finding;
 use crate::members::Member;
@@ -23,13 +23,14 @@ pub(super) fn estimate(status: &StatusReply, nodes: &[StatusReply], rows: &[Memb
         let is_campaigning = rows.iter().any(|row| {
             row.id == member.id && row.role == NodeRole::Candidate.as_str() && row.term == Some(status.term)
         });
-        let condition = if is_campaigning || is_unlinked(status, &member.id) {
-            Condition::CutOff
-        } else if member.reachable {
-            Condition::Working
-        } else {
-            Condition::Unreachable
-        };
+        let condition =
+            if is_campaigning || status.findings.iter().any(|finding| finding.blames(CHECK_LINK, &member.id)) {
+                Condition::CutOff
+            } else if member.reachable {
+                Condition::Working
+            } else {
+                Condition::Unreachable
+            };
         let mut health = MemberHealth::new(member.id.clone(), member.number, member.part, condition);
         if let Some(own) = nodes.iter().find(|node| node.node == member.id) {
             health.unheard.extend(own.members.iter().filter(|other| !other.reachable).map(|other| other.number));

@@ -3,8 +3,8 @@
 //! A node speaks for itself. For a member on another machine, or one that does not respond, a row repeats what a node
 //! last heard from it, and says so.
 
-use raftbank_client::api::member_health::{Condition, LeaderReport, MemberHealth};
-use raftbank_client::api::{MemberPart, MemberStatus, NodeRole, StatusReply};
+use raftbank_api::member_health::{Condition, LeaderReport, MemberHealth};
+use raftbank_api::{MemberPart, MemberStatus, NodeRole, StatusReply};
 
 use crate::words::ago;
 
@@ -144,7 +144,7 @@ pub fn merge(nodes: &[StatusReply]) -> Vec<Member> {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use raftbank_client::api::consensus::Standing;
+    use raftbank_api::consensus::Standing;
 
     use super::*;
 
