@@ -271,7 +271,7 @@ impl<'a> Model<'a> {
         self.requests.iter().flat_map(|booked| booked.moved.entry.ids()).cloned().collect()
     }
 
-    /// By account, metadata and span.
+    /// By account, span and the request's own metadata.
     pub fn search(&self, query: &SearchQuery) -> Vec<MovementRow> {
         let (first, last) = self.heights((query.from, query.to));
         let is_match = |booked: &&Booked| {
@@ -281,15 +281,7 @@ impl<'a> Model<'a> {
                 && !matches!(query.from, Some(When::Day(first)) if day < first)
                 && !matches!(query.to, Some(When::Day(last)) if day > last)
                 && query.account.as_ref().is_none_or(|name| booked.named.iter().any(|named| named.as_str() == name))
-                && query.metadata.iter().all(|(key, value)| {
-                    // The account's lines inherit the metadata of their hold or payment, except in a refused transaction.
-                    let inherits = |line: &raftbank_ledger::EntryLine<'_>| {
-                        query.account.as_ref().is_none_or(|name| line.accounts().iter().any(|own| own.as_str() == name))
-                            && (booked.moved.entry.outcome == Outcome::Committed || request.transaction().is_none())
-                            && line.metadata(&request.metadata).get(key.as_str()) == Some(&value.as_str())
-                    };
-                    request.metadata.get(key) == Some(value) || booked.moved.lines().iter().any(inherits)
-                })
+                && query.metadata.iter().all(|(key, value)| request.metadata.get(key) == Some(value))
         };
         self.requests.iter().rev().filter(is_match).map(Booked::row).collect()
     }

@@ -114,6 +114,11 @@ impl<'a> Comparison<'a> {
                 break;
             }
         }
+        // The tests of the search cover the rows that only inherit the pair.
+        found.retain(|row| {
+            let metadata = raftbank_ledger::Entry::decode(&row.entry).unwrap().request.metadata;
+            query.metadata.iter().all(|(key, value)| metadata.get(key) == Some(value))
+        });
         assert!(expected.starts_with(&found), "{query:?}");
         assert!(query.before.is_some() || found.len() == expected.len(), "{query:?}");
 
