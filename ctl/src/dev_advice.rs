@@ -1,5 +1,6 @@
 //! Rewrites advice for a development cluster, which has neither systemd units nor other machines.
 
+use raftbank_api::relay_problem::RelayProblem;
 use std::path::Path;
 use std::time::Duration;
 
@@ -19,6 +20,10 @@ const ABOUT_SERVICES: [&str; 6] =
 /// Leaves the findings as they are unless the node at this socket belongs to a development cluster.
 pub fn adapt(findings: &mut [Finding], socket: &Path) {
     let Some(dir) = cluster_dir(socket) else { return };
+    // The advice for an unfinished upgrade holds here too, and no process needs to be started.
+    if findings.iter().any(|finding| finding.check == RelayProblem::OtherVersion.check()) {
+        return;
+    }
     let cluster = DevCluster {
         dir,
         socket,

@@ -1,5 +1,6 @@
 //! Diagnoses why no node responds on a socket, by inspecting this machine, and suggests the next steps.
 
+use super::other_version;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -27,6 +28,8 @@ pub const OTHER_NODES: &str = "other_nodes";
 const SET_UP: &str = "to set up a node, as root: bankctl cluster install NAME.bundle; bankctl cluster new writes the \
                       bundles (installation.md, Set up a cluster). To recover a ledger instead: bankctl cluster recover \
                       --from-backup DIR (backup.md, Restore)";
+/// How long a node that accepts connections may take to name its protocol version.
+const HANDSHAKE_WAIT: Duration = Duration::from_secs(1);
 const SOCKET_LIST_BYTES_MAX: u64 = 16 << 20;
 /// The most instances that a message lists.
 const INSTANCES_LISTED_MAX: usize = 7;
@@ -47,6 +50,11 @@ pub async fn diagnose(socket: &Path, root: &Path, limit: Duration) -> Absence {
 pub async fn diagnose_at(socket: &Path, paths: Option<NodePaths>, root: &Path, limit: Duration) -> Absence {
     // Never blocks: a process that does not accept connections has a backlog, and a full one fails at once.
     if UnixStream::connect(socket).await.map_or_else(|error| error.kind() == ErrorKind::WouldBlock, |_| true) {
+        if let Some(mismatch) = other_version::mismatch(socket, HANDSHAKE_WAIT.min(limit / 2)).await {
+            let next = "finish the upgrade on this machine: dpkg --configure -a, or restart the node with this release \
+                        (installation.md, Upgrade)";
+            return Absence::new("other_version", format!("the node runs another release: {mismatch}"), [next]);
+        }
         let next = "check its log, and use ps to see whether the process is stopped (state T) or blocked on disk I/O (state \
          D)";
         return Absence::new("silent", "the node is running but does not respond", [next]);

@@ -20,14 +20,6 @@ pub use crate::excerpt::excerpt;
 #[error("malformed data: {0}")]
 pub struct CodecError(#[from] bincode::Error);
 
-impl CodecError {
-    /// An enum has a variant that this build does not know. Enums are append-only, so a later version may have sent it.
-    pub fn is_unknown_variant(&self) -> bool {
-        // Serde reports this only as text, which a test pins.
-        matches!(&*self.0, bincode::ErrorKind::Custom(why) if why.contains("expected variant index"))
-    }
-}
-
 fn options() -> impl Options {
     bincode::DefaultOptions::new().with_fixint_encoding().with_little_endian().reject_trailing_bytes()
 }
@@ -93,15 +85,6 @@ mod tests {
         let mut longer = bytes;
         longer.push(0);
         assert!(decode::<Sample>(&longer, 1_000).is_err());
-    }
-
-    #[test]
-    fn unknown_variant_is_distinguished_from_malformed_bytes() {
-        assert!(decode::<Sample>(&[2, 0, 0, 0, 9, 9], 100).unwrap_err().is_unknown_variant());
-        assert!(decode::<Option<Sample>>(&[1, 2, 0, 0, 0], 100).unwrap_err().is_unknown_variant());
-        for malformed in [&[1, 0, 0, 0][..], &[0, 0, 0, 0, 0], &[2]] {
-            assert!(!decode::<Sample>(malformed, 100).unwrap_err().is_unknown_variant());
-        }
     }
 
     #[test]

@@ -43,8 +43,7 @@ impl Node {
     pub(crate) fn calendar(&self) -> Result<CalendarReply, ApiError> {
         let state = self.chain.state();
         let time_ms = self.present_ms(self.expected_clock_ms());
-        let mut reply = CalendarReply::default();
-        reply.today = Day::of(time_ms).number();
+        let mut reply = CalendarReply { today: Day::of(time_ms).number(), ..CalendarReply::default() };
         if let Some(zone) = state.value(TIME_ZONE_KEY) {
             let Some(offset_s) = self.offset_of(zone, time_ms) else { return Err(unknown_zone(zone)) };
             reply.time_zone = Some(String::from_utf8_lossy(zone).into_owned());

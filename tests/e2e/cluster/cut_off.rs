@@ -163,6 +163,7 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     let case = |state, height| Case { state, height, ctl: ctl.clone(), gateway: &gateway, token: &token };
     let freeze = || ctl.text(&["freeze", "a2", "--id", "freeze"]).unwrap();
     assert!(freeze().contains("frozen"));
+    ctl.json(&["put", "motd", "hello"]).unwrap();
     let height = pay(&cluster, "minority");
     pay(&cluster, "fenced");
     ctl.save("first.txt", &["checkpoint"]).unwrap();
@@ -172,7 +173,10 @@ async fn minority_fenced_and_forked_nodes_give_no_misleading_answer() {
     partition(&cluster, &[&[0, 1], &[2]]).await.unwrap();
     assert_eq!(minority.ask("GET", "/v1/requests/KNOWN", None).json["stale"], true, "even before the node notices");
     pay(&cluster, "minority-missed");
-    assert_eq!(ctl.json(&["show", "minority", "--local"]).unwrap()["stale"], true);
+    for read in [&["show", "minority"][..], &["balance", "a0"], &["get", "motd"], &["block", "1"]] {
+        assert_eq!(ctl.json(&[read, &["--local"]].concat()).unwrap()["stale"], true, "{read:?}");
+    }
+    assert_eq!(ctl.object(&["block", "999", "--local"]).unwrap().1["error"]["code"], "unknown_block");
     let probe = |id: &str| gateway.ask(&stranger, &format!("GET /v1/requests/{id}"), &[], None).unwrap().status;
     thread::scope(|scope| {
         for id in ["minority", "unused"] {

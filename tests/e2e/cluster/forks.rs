@@ -140,7 +140,8 @@ async fn diff_lists_the_lost_payments_before_the_reverted_quorum_has_paid() {
     finding(&cluster.node(2), "cluster.forked").await;
     let sides = [cluster.socket(0), cluster.socket(2)].map(|side| side.display().to_string());
     let (exit_code, diff) = cluster.ctl(0).object(&["diff", &sides[0], &sides[1]]).unwrap();
-    let ids: Vec<_> = diff["only_on_one_side"].as_array().unwrap().iter().map(|row| &row["request"]["id"]).collect();
+    let rows = diff["only_on_one_side"].as_array().unwrap_or_else(|| panic!("{diff}"));
+    let ids: Vec<_> = rows.iter().map(|row| &row["request"]["id"]).collect();
     assert_eq!((exit_code, json!(ids)), (6, json!(["lost", "also-lost"])));
 }
 

@@ -86,12 +86,17 @@ async fn unused_and_foreign_ids_fail_alike_without_a_quorum() {
     let stranger = add_stranger(&api);
     // A client does not retry this kind of error, so the test waits for no timeout.
     tap.fail(&[Tap::QUORUM_CHECKS], &ApiError::new(FailKind::Corruption, "no_quorum", "the check has failed"));
+    let fail = |lookup: &str, id: &str| {
+        let (status, code, checks) = look_up(&api, &tap, &stranger, lookup, id);
+        // A page repeats its check for a fixed time, so the number depends on the machine.
+        (status, code, checks.min(if lookup.contains("/v1/") { usize::MAX } else { 1 }))
+    };
     let mut wrong = Vec::new();
     for lookup in LOOKUPS {
-        let unused = look_up(&api, &tap, &stranger, lookup, "unused");
+        let unused = fail(lookup, "unused");
         assert!(unused.0 >= 500, "{lookup}: {unused:?}");
         for id in FOREIGN {
-            let foreign = look_up(&api, &tap, &stranger, lookup, id);
+            let foreign = fail(lookup, id);
             if foreign != unused {
                 wrong.push(format!("{lookup}: {id} gets {foreign:?}, and an unused id {unused:?}"));
             }

@@ -1,5 +1,6 @@
 //! A retry gets the response of the first attempt.
 
+use raftbank_client::WriteOptions;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -26,9 +27,10 @@ async fn two_attempts_at_refunding_the_remainder_get_one_outcome() {
     let different = attempt("another memo").await;
     api.commit("/v1/requests/paid/reverse", "part", &json!({ "amount": "30" }));
     let fast = api.commit("/v1/requests/paid/reverse", "rest", &json!({}));
-    let (written, _) = node.submit_remainder(&slow).await.unwrap();
+    let options = WriteOptions { is_remainder: true, ..WriteOptions::default() };
+    let written = node.execute(&slow, options).await.unwrap().written;
     assert_eq!((json!(written.height), written.duplicate), (fast["height"].clone(), true));
-    assert_eq!(node.submit_remainder(&different).await.unwrap_err().code, "id_reused");
+    assert_eq!(node.execute(&different, options).await.unwrap_err().code, "id_reused");
     assert_eq!(api.get("/v1/accounts/a1").json["balance"], "1000000");
 
     for round in 0..30 {
@@ -67,7 +69,8 @@ async fn healed_follower_distinguishes_a_duplicate_from_a_first_attempt() {
         }
         heal(&cluster).await.unwrap();
     };
+    let options = WriteOptions::default();
     let (repeat, first, ()) =
-        tokio::join!(follower.write_with_balances(&repeat), follower.write_with_balances(&first), healed);
-    assert_eq!([repeat.unwrap().0.duplicate, first.unwrap().0.duplicate], [true, false]);
+        tokio::join!(follower.execute(&repeat, options), follower.execute(&first, options), healed);
+    assert_eq!([repeat.unwrap().written.duplicate, first.unwrap().written.duplicate], [true, false]);
 }

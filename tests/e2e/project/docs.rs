@@ -186,7 +186,7 @@ fn tour_names_files_and_functions_that_exist() -> Result<()> {
         }
         visited.insert(file);
     }
-    ensure!(visited.len() == 20, "the tour promises twenty files, and visits {}", visited.len());
+    ensure!(visited.len() == 22, "the tour promises 22 files, and visits {}", visited.len());
     for path in text.split('`').skip(1).step_by(2).filter(|code| code.contains('/')) {
         ensure!(workspace().join(path).exists(), "{path} does not exist");
     }

@@ -121,7 +121,7 @@ impl World {
         for request in requests {
             let token = self.next_token;
             self.next_token += 1;
-            self.members[leader].host.driver.push(NodeEvent::Request { token, request: request.into() });
+            self.members[leader].host.driver.push(NodeEvent::Request { token, request });
         }
         self.turn(leader)
     }

@@ -161,7 +161,7 @@ impl World {
             let id = RequestId::parse(&format!("fork-{token}")).expect("a valid id");
             let put = Operation::Put { key: b"fork".to_vec(), value: token.to_string().into_bytes() };
             let request = Request::new(id, put).expect("a valid request").encode();
-            let request = NodeRequest::from(Write::one(request)).within(20_000).into();
+            let request = NodeRequest::from(Write::one(request)).within(20_000);
             if let Some(process) = &mut self.machine_mut(nodes[0]).process {
                 process.driver.push(Event::Request { token, request });
             }

@@ -81,7 +81,10 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
     }
     let body = BalanceBody::from(&details);
     let found = details.balance;
-    context.out.result(&body, || {
+    // The text has a remark of its own.
+    let mut out = context.out;
+    out.stale = local;
+    out.result(&body, || {
         let AccountNow { name, state, held, pending, height, local } = &found;
         let show = |units| state.asset.show(units);
         let available = if details.is_frozen { Some(0) } else { found.spending_limit() };

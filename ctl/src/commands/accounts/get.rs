@@ -14,10 +14,9 @@ use serde_json::{Value, json};
 use crate::args::number;
 use crate::context::{Context, suggest_local};
 use crate::failure::Failure;
-use crate::output::csv;
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
-use crate::output::{Format, bytes, line, note, visible_lines};
+use crate::output::{Format, bytes, csv, line, note, visible_lines};
 
 const KEY_COLUMNS: [&str; 3] = ["bytes", "key", "key_base64"];
 
@@ -53,6 +52,7 @@ pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
         return Err(Failure::usage("bad_key", "the prefix is empty; to list all keys, leave it out"));
     }
     let key = key.unwrap_or_default();
+    let context = &mut if local { context.stale().await? } else { context.clone() };
     if list {
         return keys(context, &key, limit.unwrap_or(usize::MAX), local).await;
     }

@@ -65,6 +65,11 @@ pub struct BlocksArgs {
 pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure> {
     let node = &context.node;
     let (context, block) = match args.height {
+        Choice::Height(height) if args.local.local => {
+            let context = context.stale().await?;
+            let block = context.node.block(height).await?;
+            (context, block)
+        }
         Choice::Height(height) => {
             let block = context.with_spinner(node.block(height)).await?;
             let context = if node.check_serving().await.is_ok() { context.clone() } else { context.stale().await? };

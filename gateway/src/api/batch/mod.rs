@@ -108,8 +108,7 @@ pub struct Objection(pub String);
 impl Objection {
     async fn unless_recorded(self, caller: &Caller, rows: &[Row<'_>]) -> Result<(), Problem> {
         let ids: Vec<_> = rows.iter().filter_map(|row| request_id(&row.id).ok()).collect();
-        let mut query = FactsQuery::default();
-        query.entries = ids.iter().map(ToString::to_string).collect();
+        let query = FactsQuery { entries: ids.iter().map(ToString::to_string).collect(), ..FactsQuery::default() };
         let facts = caller.client().facts(query, Freshness::Current).await?;
         if !ids.is_empty() && ids.iter().all(|id| facts.entries.contains_key(id)) {
             return Ok(());
@@ -216,8 +215,10 @@ async fn build(
     each: &mut (dyn FnMut(Result<Request, Problem>) + Send),
 ) -> Result<(), Problem> {
     let query = |freshness| {
-        let mut query = FactsQuery::default();
-        query.accounts = rows.iter().flat_map(|row| [row.from.to_string(), row.to.to_string()]).collect();
+        let mut query = FactsQuery {
+            accounts: rows.iter().flat_map(|row| [row.from.to_string(), row.to.to_string()]).collect(),
+            ..FactsQuery::default()
+        };
         if freshness == Freshness::Current {
             query.entries = rows.iter().filter(|row| row.may_be_doubted()).map(|row| row.id.to_string()).collect();
         }

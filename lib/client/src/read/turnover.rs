@@ -92,8 +92,7 @@ impl NodeClient {
         limit: usize,
         progress: impl FnMut(u64, u64),
     ) -> Result<TurnoverPage, ApiError> {
-        let mut query = TurnoverQuery::default();
-        query.prefix = report.prefix.to_string();
+        let mut query = TurnoverQuery { prefix: report.prefix.to_string(), ..TurnoverQuery::default() };
         query.patterns.clone_from(&report.patterns);
         query.from = report.from.map(Day::number);
         query.to = report.to.number();

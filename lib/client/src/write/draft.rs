@@ -176,9 +176,11 @@ impl NodeClient {
         facts.freshness = freshness;
         // The names and ids of a large batch take several reads.
         loop {
-            let mut rest = FactsQuery::default();
-            rest.accounts = query.accounts.split_off(query.accounts.len().min(FactsQuery::ACCOUNTS_MAX));
-            rest.entries = query.entries.split_off(query.entries.len().min(FactsQuery::ENTRIES_MAX));
+            let rest = FactsQuery {
+                accounts: query.accounts.split_off(query.accounts.len().min(FactsQuery::ACCOUNTS_MAX)),
+                entries: query.entries.split_off(query.entries.len().min(FactsQuery::ENTRIES_MAX)),
+                ..FactsQuery::default()
+            };
             let reply = self.reading(consistency).read(Query::Facts(Box::new(query))).await?;
             facts.add(*answer!(reply, NodeReply::Facts(reply) => reply)?).map_err(damaged)?;
             if rest == FactsQuery::default() {

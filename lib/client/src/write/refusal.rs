@@ -61,8 +61,7 @@ impl NodeClient {
         if ids.is_empty() {
             return messages;
         }
-        let mut query = FactsQuery::default();
-        query.entries = ids;
+        let query = FactsQuery { entries: ids, ..FactsQuery::default() };
         let read = timeout(EXPLANATION_TIMEOUT, self.facts(query, Freshness::Current)).await;
         let Ok(Ok(facts)) = read else { return messages };
         for (id, recorded) in &facts.entries {

@@ -1,12 +1,11 @@
 //! Sends writes, and returns their outcomes as the node reports them.
 
-use raftbank_api::{ApiError, Many, NodeReply, Write, WriteResult, Written};
+use raftbank_api::{ApiError, Many, NodeReply, Write, WriteResult};
 use raftbank_ledger::Request;
 
 use super::refusal;
-use crate::read::accounts::after;
 use crate::transport::{answer, unexpected};
-use crate::{AccountAfter, Culprit, NodeClient};
+use crate::{Culprit, NodeClient};
 
 /// Errors are those of the [crate documentation](crate).
 #[allow(clippy::missing_errors_doc)]
@@ -20,14 +19,6 @@ impl NodeClient {
     pub async fn write_encoded(&self, request: Vec<u8>) -> WriteResult {
         let reply = self.ask(Write::one(request)).await?;
         answer!(reply, NodeReply::Written(written) => written)
-    }
-
-    /// Like [`NodeClient::write`], and also returns the accounts involved as of the block in which it committed. For a
-    /// request that the chain already had, their current state.
-    pub async fn write_with_balances(&self, request: &Request) -> Result<(Written, Vec<AccountAfter>), ApiError> {
-        let write = Write { with_details: true, ..Write::one(encode(request)) };
-        let reply = answer!(self.ask(write).await?, NodeReply::Executed(reply) => reply)?;
-        Ok((reply.written, after(reply.balances)?))
     }
 
     /// Executes a batch in order. Each request runs at most once per id and has its own outcome. An error applies to

@@ -131,7 +131,7 @@ impl<'a> Comparison<'a> {
         for (account, accounts) in [(Some(account.to_string()), one), (None, all)] {
             let request = Query::from(Listing::Accounts { at: Some(at), only: account });
             let sink = TestSink::new(usize::MAX);
-            self.chain.serve(&self.view, &request, &sink)?;
+            self.chain.serve(self.view, &request, &sink)?;
             let replies = sink.replies.into_inner();
             assert_eq!(replies.last(), Some(&NodeReply::Accounts(AccountsReply { height, accounts })), "{request:?}");
         }

@@ -71,14 +71,16 @@ fn compare(chain: &IndexedChain, random: &mut Random, prefixes: &[&str], count: 
     for _ in 0..count {
         let mut ends = [0; 2].map(|_| Day::of(NOON - 4 * DAY + random.below(days) * DAY).number());
         ends.sort_unstable();
-        let mut query = TurnoverQuery::default();
-        query.prefix = random.pick(prefixes).to_owned();
-        query.patterns = if random.one_in(4) { vec!["a".into(), "abc*".into(), "usd".into()] } else { Vec::new() };
-        query.from = Some(ends[0]).filter(|_| !random.one_in(4));
-        query.to = ends[1];
-        query.group = random.pick(TurnoverGroup::ALL);
-        query.height = Some(if random.one_in(2) { chain.head() } else { random.below(chain.head() + 1) });
-        query.limit = random.pick(&[1, 3, 1_000]);
+        let query = TurnoverQuery {
+            prefix: random.pick(prefixes).to_owned(),
+            patterns: if random.one_in(4) { vec!["a".into(), "abc*".into(), "usd".into()] } else { Vec::new() },
+            from: Some(ends[0]).filter(|_| !random.one_in(4)),
+            to: ends[1],
+            group: random.pick(TurnoverGroup::ALL),
+            height: Some(if random.one_in(2) { chain.head() } else { random.below(chain.head() + 1) }),
+            limit: random.pick(&[1, 3, 1_000]),
+            ..TurnoverQuery::default()
+        };
         let expected = expected(&model, &query);
         assert_eq!(all_pages(chain, query.clone()), expected, "{query:?}");
         rows += expected.len();

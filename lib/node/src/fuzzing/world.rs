@@ -258,7 +258,7 @@ impl World {
         let machine = &mut self.machines[usize::from(id)];
         if machine.is_up() {
             machine.outstanding.insert(token, request.clone());
-            self.event(id, Event::Request { token, request: request.into() });
+            self.event(id, Event::Request { token, request });
         }
     }
 

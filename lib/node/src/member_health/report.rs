@@ -93,10 +93,12 @@ impl Node {
 
     pub(crate) fn judge_members(&self) -> LeaderReport {
         let engine = self.engine.status();
-        let mut report = LeaderReport::default();
-        report.leader = self.cx.name(self.cx.id()).to_owned();
-        report.term = self.leadership.term();
-        report.time_ms = self.cx.now_ms();
+        let mut report = LeaderReport {
+            leader: self.cx.name(self.cx.id()).to_owned(),
+            term: self.leadership.term(),
+            time_ms: self.cx.now_ms(),
+            ..LeaderReport::default()
+        };
         for (number, member) in self.cx.members().iter() {
             let id = NodeId(number);
             let condition = self.condition(id, &engine);

@@ -88,7 +88,6 @@ pub(crate) struct DropCount {
 
 /// The result of decoding a peer's message.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is destructured at once")]
 pub(crate) enum Inbound {
     /// A message to dispatch.
     Message(Body),

@@ -29,7 +29,6 @@ const DECLINED_BYTES_MAX: usize = 8 << 20;
 
 /// The next step for a request that this node serves itself.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is destructured at once")]
 pub(crate) enum NextStep {
     /// Queue it for a block.
     Block,

@@ -35,7 +35,7 @@ fn lagging_follower_waits_for_the_leaders_height_or_says_that_it_lags() {
     assert_eq!(balance_and_freeze(&cluster.replies[follower][&local]), (0, false));
     // The leader's responses arrive, but its blocks do not.
     for (token, timeout_ms) in [(1_001, 20), (1_002, 3_000)] {
-        cluster.event(follower, crate::Event::Request { token, request: read(false, timeout_ms).into() });
+        cluster.event(follower, crate::Event::Request { token, request: read(false, timeout_ms) });
     }
     while let Some((from, to, payload)) = cluster.wire.pop_front() {
         if to != follower || matches!(super::cluster::decode(&payload).body, crate::message::Body::Answer { .. }) {

@@ -81,7 +81,7 @@ fn balances_are_as_of_the_block_even_if_the_response_is_late() {
     let follower = (leader + 1) % 3;
     cluster.next_token += 1;
     let token = cluster.next_token;
-    cluster.event(follower, Event::Request { token, request: write("first", credit("alice", 5)).into() });
+    cluster.event(follower, Event::Request { token, request: write("first", credit("alice", 5)) });
     let mut late = Vec::new();
     while let Some((from, to, payload)) = cluster.wire.pop_front() {
         if matches!(decode(&payload).body, Body::Answer { .. }) {

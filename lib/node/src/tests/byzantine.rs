@@ -124,8 +124,7 @@ fn outvoted_node_names_the_others_and_how_to_compare() {
 #[test]
 fn leader_that_sends_invalid_records_is_replaced() {
     let (mut cluster, old, _, _) = setup();
-    cluster
-        .event(old, Event::Request { token: 1_000, request: cluster::write("b", credit("alice", 1), 60_000).into() });
+    cluster.event(old, Event::Request { token: 1_000, request: cluster::write("b", credit("alice", 1), 60_000) });
     let mut garbled = 0;
     for _ in 0..300 {
         cluster.mono_ms += 10;

@@ -51,7 +51,7 @@ fn announcement_of_a_lost_proposal_does_not_clear_duplicate() {
     cluster.write(leader, "rent", credit("alice", 5));
     cluster.next_token += 1;
     let token = cluster.next_token;
-    cluster.event(follower, Event::Request { token, request: write("rent", credit("alice", 5), 10_000).into() });
+    cluster.event(follower, Event::Request { token, request: write("rent", credit("alice", 5), 10_000) });
     let forwarded = cluster.wire.iter().find_map(|(.., payload)| match decode(payload).body {
         Body::Forward { call, .. } => Some(call),
         _ => None,

@@ -51,7 +51,7 @@ fn old_copy_of_a_leader_or_follower_stays_out_and_the_original_returns() {
         let original = cluster.disks[id].clone();
         boot(&mut cluster, id, snapshot);
 
-        let request = cluster::write("early", credit("alice", 100), 3_000).into();
+        let request = cluster::write("early", credit("alice", 100), 3_000);
         cluster.event(id, Event::Request { token: 900, request });
         run_without_promises(&mut cluster);
         assert_eq!(cluster.node(id).role().1, None, "it follows nobody before the check");
@@ -102,7 +102,7 @@ fn node_is_checked_again_after_its_connections_broke() {
     cluster.event(id, Event::Link(linked(false)));
     cluster.connect(id);
     cluster.wire.clear();
-    let request = cluster::write("early", credit("alice", 1), 3_000).into();
+    let request = cluster::write("early", credit("alice", 1), 3_000);
     cluster.event(id, Event::Request { token: 900, request });
     assert!(cluster.wire.is_empty(), "it forwards nothing yet");
     // As after a revert that included the machine's memory.

@@ -119,7 +119,7 @@ fn requests_that_arrive_together_share_a_block() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     let event = |token: u64| Event::Request {
         token: 1_000 + token,
-        request: write(&format!("c{token}"), credit("alice", 1), 100).into(),
+        request: write(&format!("c{token}"), credit("alice", 1), 100),
     };
     for token in 0..4 {
         cluster.hosts[leader].driver.push(event(token));

@@ -50,7 +50,7 @@ fn confirmations(cluster: &mut Cluster, leader: usize, frames: Vec<(NodeId, Vec<
 }
 
 fn reads(tokens: std::ops::Range<u64>) -> Vec<Event> {
-    tokens.map(|token| Event::Request { token, request: balance("alice").into() }).collect()
+    tokens.map(|token| Event::Request { token, request: balance("alice") }).collect()
 }
 
 #[test]

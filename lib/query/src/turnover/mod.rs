@@ -245,11 +245,5 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
 }
 
 fn row(key: String, asset: Asset, opening: Option<Balance>, flow: Flow) -> TurnoverSums {
-    let mut row = TurnoverSums::default();
-    row.key = key;
-    row.asset = asset_row(asset);
-    row.opening = opening;
-    row.money_in = flow.money_in;
-    row.money_out = flow.money_out;
-    row
+    TurnoverSums { key, asset: asset_row(asset), opening, money_in: flow.money_in, money_out: flow.money_out }
 }

@@ -1,5 +1,6 @@
 //! Checks the cluster from the node's side: its own findings, its cluster id, and the members' versions.
 
+use raftbank_api::relay_problem::RelayProblem;
 use std::collections::BTreeMap;
 
 use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis, codes};
@@ -18,7 +19,8 @@ pub fn check(view: &HostView, configured: Option<&str>) -> Vec<Finding> {
     findings.extend(view.node_findings("cluster."));
     if let Some(verdict) = &view.verdict {
         verdict.clarify(&diagnosis.node, &mut findings);
-        findings.push(fault_tolerance(verdict));
+        let is_upgrading = diagnosis.findings.iter().any(|finding| finding.check == RelayProblem::OtherVersion.check());
+        findings.push(fault_tolerance(verdict, is_upgrading));
     }
     findings.extend(versions(diagnosis));
     findings.extend(diagnosis.members.iter().flat_map(dropped));
@@ -26,7 +28,7 @@ pub fn check(view: &HostView, configured: Option<&str>) -> Vec<Finding> {
 }
 
 /// An outage is only a warning here, because the node reports its cause as a problem.
-fn fault_tolerance(verdict: &Verdict) -> Finding {
+fn fault_tolerance(verdict: &Verdict, is_upgrading: bool) -> Finding {
     let check = "cluster.tolerance";
     let message = format!("{}: {}", verdict.availability.word(), verdict.explanation);
     match verdict.fault_tolerance {
@@ -36,7 +38,11 @@ fn fault_tolerance(verdict: &Verdict) -> Finding {
         Some(0) if verdict.voters > 1 => Finding::warning(
             check,
             message,
-            "do not stop or upgrade a voter until bankctl status says that one can fail",
+            if is_upgrading {
+                "finish the upgrade, and until then stop no voter that has the new release"
+            } else {
+                "do not stop or upgrade a voter until bankctl status says that one can fail"
+            },
         ),
         _ if verdict.availability == Availability::Unavailable => {
             Finding::warning(check, message, "bankctl status shows each member")

@@ -98,7 +98,7 @@ impl Report {
     fn print(&self, out: Out) {
         let Survey { nodes, verdict, .. } = &self.survey;
         let node = &nodes[0];
-        let mut object = as_json(&node, self.storage.as_ref());
+        let mut object = as_json(node, self.storage.as_ref());
         // CSV has a row for each member of `members`, and no place for these.
         if out.is_json() {
             object["availability"] = json!(verdict.availability.word().to_lowercase());

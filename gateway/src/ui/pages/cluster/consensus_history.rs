@@ -70,11 +70,7 @@ mod tests {
     use super::{History, LogRecord};
 
     fn record(index: u64, term: u64, is_committed: bool) -> LogRecord {
-        let mut record = LogRecord::default();
-        record.index = index;
-        record.term = term;
-        record.is_committed = is_committed;
-        record
+        LogRecord { index, term, is_committed, ..LogRecord::default() }
     }
 
     #[test]

@@ -11,10 +11,12 @@ use crate::members::Member;
 
 /// Estimates the report from one node's status, and from what the other `nodes` say about their own links.
 pub(super) fn estimate(status: &StatusReply, nodes: &[StatusReply], rows: &[Member]) -> LeaderReport {
-    let mut report = LeaderReport::default();
-    report.leader = status.leader.clone().unwrap_or_default();
-    report.term = status.term;
-    report.is_stalled = has_finding(status, "cluster.commit") || has_finding(status, "cluster.disputed");
+    let mut report = LeaderReport {
+        leader: status.leader.clone().unwrap_or_default(),
+        term: status.term,
+        is_stalled: has_finding(status, "cluster.commit") || has_finding(status, "cluster.disputed"),
+        ..LeaderReport::default()
+    };
     for relay in &status.relays {
         report.relays_listed += 1;
         report.relays_working += u32::from(relay.connected && relay.refused.is_none());

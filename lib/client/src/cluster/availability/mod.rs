@@ -139,7 +139,7 @@ impl Evidence<'_> {
     }
 
     fn report_of(&self, node: &StatusReply) -> LeaderReport {
-        node.consensus.report.clone().unwrap_or_else(|| estimate(&node, self.nodes, &self.rows))
+        node.consensus.report.clone().unwrap_or_else(|| estimate(node, self.nodes, &self.rows))
     }
 
     /// Returns the newest leader that has a quorum, or else a node that follows it.
@@ -147,7 +147,7 @@ impl Evidence<'_> {
         let credible = self.nodes.iter().filter(|node| self.has_credible_leader(node));
         credible.max_by_key(|node| {
             let reported_ms = node.consensus.report.as_ref().map(|report| report.time_ms);
-            (node.term, reported_ms, !waits_for_leader(&node), self.connected_voters(&self.report_of(node)))
+            (node.term, reported_ms, !waits_for_leader(node), self.connected_voters(&self.report_of(node)))
         })
     }
 
@@ -209,7 +209,7 @@ impl Evidence<'_> {
             return Verdict::unavailable(voters, explanation);
         }
         // Only the leader knows whether it commits.
-        if node.consensus.report.is_none() && node.node != *leader && waits_for_leader(&node) {
+        if node.consensus.report.is_none() && node.node != *leader && waits_for_leader(node) {
             let node = &node.node;
             let explanation =
                 format!("{leader} leads, but requests through {node} are stalled.{impaired} Ask {leader}.");
@@ -259,7 +259,7 @@ impl Evidence<'_> {
     }
 
     fn without_leader(&self, newest: &StatusReply) -> Verdict {
-        let report = estimate(&newest, self.nodes, &self.rows);
+        let report = estimate(newest, self.nodes, &self.rows);
         let may_be_working = |voter: &&MemberHealth| match self.impairment(voter) {
             Some(Impairment::Down | Impairment::Leaderless) => false,
             // The genuine member may be running elsewhere.
@@ -279,7 +279,7 @@ impl Evidence<'_> {
         }
         let explanation = if lacks_relays {
             format!("payments have stopped, because the nodes talk only through relays.{impaired}")
-        } else if self.nodes.iter().any(|node| self.electors(&node) >= needed) {
+        } else if self.nodes.iter().any(|node| self.electors(node) >= needed) {
             format!("payments are waiting for the election of a leader.{impaired} If this lasts, run bankctl doctor.")
         } else {
             format!("payments have stopped, because a leader needs {needed} of {}.{impaired}", counted(voters, "voter"))

@@ -159,9 +159,7 @@ mod tests {
 
     /// New Year's Eve in Los Angeles.
     fn calendar() -> Calendar {
-        let mut reply = CalendarReply::default();
-        reply.time_zone = Some("America/Los_Angeles".to_owned());
-        reply.today = 20_261_231;
+        let reply = CalendarReply { time_zone: Some("America/Los_Angeles".to_owned()), today: 20_261_231 };
         Calendar::decode(&reply).expect("a known zone")
     }
 
