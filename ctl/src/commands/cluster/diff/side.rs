@@ -52,7 +52,8 @@ impl Side {
     }
 
     async fn node(name: &str, timeout: Duration) -> Result<Self, Failure> {
-        let node = NodeClient::new(name, timeout);
+        // The sides of a fork have no quorum in common.
+        let node = NodeClient::new(name, timeout).local();
         let status = node.status().await?;
         let is_forked = status.findings.iter().any(|finding| finding.check == "cluster.forked");
         let is_cut_off = is_forked && status.leader.is_none();
