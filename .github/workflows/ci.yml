@@ -39,6 +39,7 @@ jobs:
             ".ci/extended seeds mutants damage torture porcupine fuzz counts",
             ".ci/extended openapi alerts witness systemd container bench",
             ".ci/extended migration",
+            ".ci/extended upgrade",
             ".ci/extended artifacts"
           ]') }}
     runs-on: ubuntu-latest
@@ -46,7 +47,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the migration test builds an earlier release from history
+          fetch-depth: 0 # the migration and upgrade tests build earlier releases from history
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -1,4 +1,4 @@
-//! The columns and escapes of CSV, and short tables that are made from JSON objects. [`CsvWriter`] writes long ones.
+//! The columns and escapes of CSV, and short tables that are made from JSON objects. `csv_writer.rs` writes long ones.
 
 use std::collections::BTreeMap;
 

@@ -11,9 +11,9 @@ pub const SOURCES_MAX: usize = 8;
 /// One step of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// As [`Operation::Transfer`].
+    /// As [`Operation::Transfer`](super::Operation::Transfer).
     Transfer(Leg),
-    /// As [`Operation::Pending`].
+    /// As [`Operation::Pending`](super::Operation::Pending).
     Hold {
         /// The hold's own id. It is taken like a request id, and only if the transaction commits.
         id: RequestId,
@@ -24,7 +24,7 @@ pub enum Step {
         /// Only another author may post it.
         four_eyes: bool,
     },
-    /// As [`Operation::Post`].
+    /// As [`Operation::Post`](super::Operation::Post).
     Post {
         /// The id of the hold.
         hold: RequestId,
@@ -33,7 +33,7 @@ pub enum Step {
         /// Free text.
         memo: String,
     },
-    /// As [`Operation::Void`].
+    /// As [`Operation::Void`](super::Operation::Void).
     Void {
         /// The id of the hold.
         hold: RequestId,
@@ -82,7 +82,7 @@ pub enum Step {
         /// 1 to [`TIMEOUT_MS_MAX`](crate::TIMEOUT_MS_MAX), from the time of this step's block.
         timeout_ms: Option<u64>,
     },
-    /// As [`Operation::Open`].
+    /// As [`Operation::Open`](super::Operation::Open).
     Open {
         /// The account.
         account: Account,
