@@ -10,7 +10,7 @@ previous_sets_up() {
     in_parallel previous_installs n1 n2 n3 && in_parallel previous_bundle n1 n2 n3 && until_true all_serve
 }
 
-# pays AT ID: a payment commits within the bound.
+# previous_pays AT ID: a payment commits within the bound.
 previous_pays() { until_true ctl "$1" credit alice 1 --id "$2" && echo "$2" >>"$STAGE/acknowledged"; }
 
 # switch_to FILE NAME: the host's services run the programs of that package afterwards.
