@@ -15,7 +15,7 @@ use crate::requests::tracked::{Origin, Ticket};
 /// What is known about the state from which a read is answered.
 #[derive(Clone, Copy, Debug)]
 enum Basis {
-    /// Nobody vouches for it.
+    /// No quorum has confirmed it, so it may be stale.
     Local,
     /// It has reached a read index.
     Confirmed,
