@@ -5,8 +5,8 @@ use raftbank_client::text::visible;
 use raftbank_client::words::{counted, duration};
 use raftbank_client::{Moved, NodeClient};
 use raftbank_ledger::{
-    Account, AccountState, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Operation,
-    Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
+    Account, AccountState, Asset, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata,
+    Operation, Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,16 +43,9 @@ pub fn bytes(bytes: u64) -> String {
 }
 
 /// The arguments of a request, for a column of a table: one line for each leg or step.
-pub fn about(operation: &Operation) -> Vec<String> {
-    vec![match operation {
-        Operation::Open { account, asset, overdraft } | Operation::Overdraft { account, asset, overdraft } => {
-            let terms = match overdraft {
-                0 => String::new(),
-                some => format!("  overdraft {}", asset.show_overdraft(*some)),
-            };
-            let asset = if asset.is_none() { String::new() } else { format!("  {asset}") };
-            format!("{account}{asset}{terms}")
-        }
+pub fn about(request: &Request) -> Vec<String> {
+    vec![match &request.operation {
+        Operation::Overdraft { account, asset, overdraft } => with_overdraft(account, *asset, *overdraft),
         Operation::Close { account }
         | Operation::Freeze { account }
         | Operation::Unfreeze { account }
@@ -66,34 +59,37 @@ pub fn about(operation: &Operation) -> Vec<String> {
             return [format!("{prefix}*  as of height {as_of}")].into_iter().chain(sums).collect();
         }
         Operation::Asset(asset) => format!("{asset}, {}", counted(asset.decimals(), "decimal")),
-        Operation::Reverse { original, memo, .. } => {
+        Operation::Member(change) => member(change),
+        Operation::Put { key, value } => format!("{:?}  {} bytes", String::from_utf8_lossy(key), value.len()),
+        _ => return unnumbered_steps(request),
+    }]
+}
+
+fn with_overdraft(account: &Account, asset: Asset, overdraft: u64) -> String {
+    let limit = if overdraft == 0 { String::new() } else { format!("  overdraft {}", asset.show_overdraft(overdraft)) };
+    let asset = if asset.is_none() { String::new() } else { format!("  {asset}") };
+    format!("{account}{asset}{limit}")
+}
+
+/// The steps of a request whose verb says what they do.
+fn unnumbered_steps(request: &Request) -> Vec<String> {
+    match (request.operation.single_kind(), &request.steps()[..]) {
+        (Some(LineKind::Deposit), [Step::Transfer(Leg { to: account, amount, memo, .. })])
+        | (Some(LineKind::Withdrawal), [Step::Transfer(Leg { from: account, amount, memo, .. })]) => {
+            vec![with_memo(format!("{account}  {amount}"), memo)]
+        }
+        (_, [Step::Refund { request: payment, memo, .. }]) => {
             let mut lines = Vec::new();
-            movements(operation, None, |EntryLine { from, to, amount, .. }| {
-                lines.push(format!("{from} -> {to}  {amount}  refunds {}", original.id));
+            movements(&request.operation, None, |EntryLine { from, to, amount, .. }| {
+                lines.push(format!("{from} -> {to}  {amount}  refunds {payment}"));
             });
             if let Some(last) = lines.last_mut() {
                 *last = with_memo(last.clone(), memo);
             }
-            return lines;
+            lines
         }
-        Operation::Transfer { from, to, amount, memo } => with_memo(format!("{from} -> {to}  {amount}"), memo),
-        Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
-            let eyes = if *four_eyes { ", needs a second person's approval" } else { "" };
-            with_memo(format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms)), memo)
-        }
-        Operation::Linked { legs } => {
-            let leg = |Leg { from, to, amount, memo }: &Leg| with_memo(format!("{from} -> {to}  {amount}"), memo);
-            return legs.iter().map(leg).collect();
-        }
-        Operation::Post { pending, amount: Some(amount), memo } => with_memo(format!("{amount} of {pending}"), memo),
-        Operation::Post { pending, amount: None, memo } => with_memo(format!("all of {pending}"), memo),
-        Operation::Void { pending } => pending.to_string(),
-        Operation::Credit { account, amount, memo } | Operation::Debit { account, amount, memo } => {
-            with_memo(format!("{account}  {amount}"), memo)
-        }
-        Operation::Member(change) => member(change),
-        Operation::Put { key, value } => format!("{:?}  {} bytes", String::from_utf8_lossy(key), value.len()),
-    }]
+        (_, steps) => steps.iter().map(arguments).collect(),
+    }
 }
 
 /// The sums of one asset.
@@ -119,14 +115,24 @@ fn steps(transaction: &Transaction) -> Vec<String> {
     lines
 }
 
-/// The arguments of a step. Those of a step that has a single verb are printed as the verb's.
+/// The arguments of a step.
 fn arguments(step: &Step) -> String {
     let text = match step {
         Step::Refund { request, step, amount, .. } => {
             let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
             format!("{amount} of {request}{}", step.map(|step| format!(", step {step}")).unwrap_or_default())
         }
-        Step::ForcedTransfer(Leg { from, to, amount, .. }) => format!("{from} -> {to}  {amount}"),
+        Step::Transfer(Leg { from, to, amount, .. }) | Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
+            format!("{from} -> {to}  {amount}")
+        }
+        Step::Hold { leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes, .. } => {
+            let eyes = if *four_eyes { ", needs a second person's approval" } else { "" };
+            format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms))
+        }
+        Step::Post { hold, amount: Some(amount), .. } => format!("{amount} of {hold}"),
+        Step::Post { hold, amount: None, .. } => format!("all of {hold}"),
+        Step::Void { hold } => hold.to_string(),
+        Step::Open { account, asset, overdraft } => with_overdraft(account, *asset, *overdraft),
         Step::Draw { from, to, amount, .. } => {
             let amount = amount.map_or("all that is available".to_owned(), |amount| amount.to_string());
             format!("{} -> {to}  {amount}", from.iter().map(Account::as_str).collect::<Vec<_>>().join(", "))
@@ -135,9 +141,6 @@ fn arguments(step: &Step) -> String {
         Step::Adjust { hold, amount, timeout_ms } => {
             let amount = amount.map(|amount| format!("  to {amount}")).unwrap_or_default();
             format!("{hold}{amount}{}", timeout_ms.map(|ms| format!("  for {}", duration(ms))).unwrap_or_default())
-        }
-        Step::Transfer(_) | Step::Hold { .. } | Step::Post { .. } | Step::Void { .. } | Step::Open { .. } => {
-            return step.operation().iter().flat_map(about).collect();
         }
     };
     with_memo(text + forced(step.is_forced()), step.memo())
@@ -242,7 +245,7 @@ pub fn pairs(metadata: &Metadata) -> Vec<String> {
 
 /// [`about`] a request's operation, and a last line with its metadata if it has any.
 pub fn request(request: &Request) -> Vec<String> {
-    let mut lines = about(&request.operation);
+    let mut lines = about(request);
     if !request.metadata.is_empty() {
         lines.push(pairs(&request.metadata).join(" "));
     }

@@ -6,7 +6,7 @@ use raftbank_api::settings::PERIOD_NOT_PAST;
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written, codes};
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
 use raftbank_client::text::without_step_label;
-use raftbank_client::{AccountAfter, Built, Draft, Execution, Form, WriteOptions, WriteReport, request, with_metadata};
+use raftbank_client::{AccountAfter, Built, Draft, Form, WriteOptions, WriteReport, request, with_metadata};
 use raftbank_ledger::{Effect, Operation, Refusal, Request, RequestId};
 
 use crate::args::{DateArg, WriteArgs};
@@ -107,20 +107,18 @@ async fn submit(
     if options.has_generated_id && !options.is_dry_run {
         output::new_id(id);
     }
-    let execution = context.with_spinner(context.node.execute_with_effects(&request, options)).await;
-    let execution = match execution {
-        Ok(execution) => execution,
+    let report = match context.with_spinner(context.node.execute(&request, options)).await {
+        Ok(report) => report,
         Err(error) => return Err(without_outcome(context, id, error, options).await),
     };
-    let report = &execution.report;
     let text = match written(id, report.written.clone(), &[]) {
         Ok((_, text)) if !report.is_dry_run => text,
         Ok((_, text)) if report.written.duplicate => format!("dry run: this id was already {text}"),
         Ok(_) => "dry run: the request would commit; nothing was recorded".to_owned(),
-        Err(failure) => return Err(refused(context, execution, failure)),
+        Err(failure) => return Err(refused(context, report, failure)),
     };
-    let balances = if context.out.is_json() { Vec::new() } else { balances::text(context, &request, report).await };
-    print(context, text, execution, balances);
+    let balances = if context.out.is_json() { Vec::new() } else { balances::text(context, &request, &report).await };
+    print(context, text, report, balances);
     Ok(())
 }
 
@@ -141,15 +139,14 @@ async fn without_outcome(context: &Context, id: &str, mut error: ApiError, optio
 }
 
 /// Prints a write that commits, with its warnings, the effects of its steps or its totals, and the balances.
-fn print(context: &Context, text: String, execution: Execution, balances: Vec<String>) {
-    let body = WrittenBody::from(&execution);
-    let Execution { report, effects, .. } = execution;
+fn print(context: &Context, text: String, report: WriteReport, balances: Vec<String>) {
+    let body = WrittenBody::from(&report);
     for warning in &report.warnings {
         note(&format!("warning: {warning}"));
     }
     let effects = match report.entry.as_ref().map(|entry| &entry.request.operation) {
         Some(Operation::Attest(attestation)) => attested(attestation),
-        Some(single) if !single.has_steps() => single_effects(single, &effects.unwrap_or_default()),
+        Some(single) if !single.has_steps() => single_effects(single, report.effects.as_deref().unwrap_or_default()),
         _ => report.entry.as_ref().map(describe::effects).unwrap_or_default(),
     };
     context.out.result(body, || [vec![text], effects, balances].concat().join("\n"));
@@ -165,22 +162,20 @@ fn single_effects(operation: &Operation, effects: &[Effect]) -> Vec<String> {
 }
 
 /// Adds the leg or step and the account to a refusal. The text output also says how much money there was.
-fn refused(context: &Context, execution: Execution, mut failure: Failure) -> Failure {
-    let WriteReport { written, is_dry_run, culprit, funds, .. } = execution.report;
+fn refused(context: &Context, report: WriteReport, mut failure: Failure) -> Failure {
+    let WriteReport { written, is_dry_run, culprit, funds, detail, .. } = report;
     if is_dry_run && !written.duplicate {
         failure.recorded = None;
         // This id is still free.
         failure.next.retain(|next| next != NEW_ID_HINT);
     }
     let detail = match context.out.format {
-        Format::Table if failure.code == Refusal::InsufficientFunds.code() && culprit.step.is_some() => {
-            execution.detail
-        }
+        Format::Table if failure.code == Refusal::InsufficientFunds.code() && culprit.step.is_some() => detail,
         Format::Table if failure.code == Refusal::InsufficientFunds.code() => {
             let has = if written.duplicate { "then had" } else { "has" };
             funds.map(|payer| format!("{} {has} {} available", payer.name, payer.state.asset.tell(payer.available())))
         }
-        Format::Table if culprit.leg.is_none() && culprit.step.is_none() => execution.detail,
+        Format::Table if culprit.leg.is_none() && culprit.step.is_none() => detail,
         _ => None,
     };
     let message =

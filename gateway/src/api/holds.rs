@@ -1,6 +1,7 @@
 //! Holds: funds are reserved first, and captured, adjusted or released later.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
@@ -129,7 +130,8 @@ pub struct HoldsPage {
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(WriteParams), responses(Writes))]
 async fn hold(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewHold>) -> Result<Done, Problem> {
     let NewHold { from, to, amount, asset, expires_in_s, memo, four_eyes, metadata } = body;
-    let step = NewStep::Hold { id: id.to_string(), from, to, amount, asset, expires_in_s, memo, four_eyes };
+    let expires_in = Duration::from_secs(expires_in_s);
+    let step = NewStep::Hold { id: id.to_string(), from, to, amount, asset, expires_in, memo, four_eyes };
     Write::of(&caller, id, None, &[step], Form::Single).await?.with_metadata(metadata)?.run(mode).await
 }
 
@@ -229,7 +231,7 @@ async fn adjust(
     Body(body): Body<Adjustment>,
 ) -> Result<Done, Problem> {
     let Adjustment { amount, asset, expires_in_s, metadata } = body;
-    let steps = [NewStep::Adjust { hold, amount, asset, expires_in_s }];
+    let steps = [NewStep::Adjust { hold, amount, asset, expires_in: expires_in_s.map(Duration::from_secs) }];
     Write::of(&caller, id, None, &steps, Form::Transaction).await?.with_metadata(metadata)?.run(mode).await
 }
 

@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use raftbank_client::bodies::ReceiptBody;
-use raftbank_client::ledger::{Account, Entry, MovementRecord, Operation, Pending};
+use raftbank_client::ledger::{Account, Entry, MovementRecord, Pending};
 use raftbank_client::{Found, account, request_id};
 use serde::Serialize;
 use utoipa::IntoParams;
@@ -80,7 +80,7 @@ pub async fn issue(app: &App, caller: &Caller, id: &str, query: ReceiptQuery) ->
     let witnessed = if query.witnessed { Some(witnessed_checkpoint(app, height).await?) } else { None };
 
     // Unless it is cached, the movement tree is rebuilt from the whole block and the holds of all its single captures.
-    let is_capture = matches!(found.entry.request.operation, Operation::Post { .. });
+    let is_capture = found.entry.request.operation.single_capture().is_some();
     let needs_tree = found.entry.has_movement_leaves() && (account.is_some() || is_capture);
     let _turn = if needs_tree { Some(caller.long_read().await?) } else { None };
     let checkpoint = witnessed.as_ref().map(|witnessed| witnessed.checkpoint.clone());

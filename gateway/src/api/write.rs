@@ -7,8 +7,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::api::codes;
 use raftbank_client::bodies::{NewMetadata, NewStep, WrittenBody};
-use raftbank_client::ledger::{Day, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
-use raftbank_client::{Culprit, Draft, Execution, Facts, Form, Freshness, StepError, WriteOptions, WriteReport};
+use raftbank_client::ledger::{Day, LineKind, Operation, Request, RequestId, STEPS_MAX, WALLET_LEVEL};
+use raftbank_client::{Culprit, Draft, Facts, Form, Freshness, StepError, WriteOptions, WriteReport};
 
 use super::json::json;
 use super::query::Mode;
@@ -89,9 +89,9 @@ impl<'a> Write<'a> {
             }
         }
         let built = draft(id, date, steps, form).build(facts).map_err(invalid)?;
-        caller.may_take(id, &built.prepared, facts).map_err(denial)?;
+        caller.may_take(id, &built, facts).map_err(denial)?;
         caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied))?;
-        let limit = caller.within_limit(id, &built.prepared, facts).map_err(denial);
+        let limit = caller.within_limit(id, &built, facts).map_err(denial);
         let is_remainder = built.is_remainder;
         let operation = built.into_operation().map_err(invalid);
         // Routes differ in which of two mistakes they report.
@@ -100,7 +100,7 @@ impl<'a> Write<'a> {
             (limit, operation) => (limit?, operation?),
         };
         // The single verb of a refund states its amount.
-        let limit = if matches!(operation, Operation::Reverse { .. }) { None } else { limit };
+        let limit = limit.filter(|_| operation.single_kind() != Some(LineKind::Refund));
         let mut request = raftbank_client::request(id.clone(), date, operation)?;
         match limit {
             Some(limit) if facts.level >= WALLET_LEVEL => {
@@ -148,19 +148,19 @@ impl<'a> Write<'a> {
     /// # Errors
     /// The refusal that it would get, or no node responds.
     pub async fn dry_run(&self) -> Result<WriteReport, Problem> {
-        Ok(self.execute(true).await?.report)
+        self.execute(true).await
     }
 
     /// Runs the client's write pipeline, and removes what the caller may not see.
-    async fn execute(&self, is_dry_run: bool) -> Result<Execution, Problem> {
+    async fn execute(&self, is_dry_run: bool) -> Result<WriteReport, Problem> {
         let Self { caller, request, is_remainder, .. } = self;
         let in_request = |problem: Problem| {
             let problem = problem.of(request.id.as_str());
             if is_dry_run { problem.of_dry_run() } else { problem }
         };
         let options = WriteOptions { is_dry_run, is_remainder: *is_remainder, has_generated_id: false };
-        let mut execution = match caller.client().execute_with_effects(request, options).await {
-            Ok(execution) => execution,
+        let mut report = match caller.client().execute(request, options).await {
+            Ok(report) => report,
             Err(mut error) => {
                 if error.code == codes::ID_REUSED {
                     // Boxed, so that it does not enlarge the future of every payment.
@@ -170,12 +170,12 @@ impl<'a> Write<'a> {
                 return Err(in_request(error.into()));
             }
         };
-        if let Err(problem) = Problem::unless_committed(&execution.report.written) {
-            return Err(in_request(problem.blaming(&self.visible(execution.report.culprit))));
+        if let Err(problem) = Problem::unless_committed(&report.written) {
+            return Err(in_request(problem.blaming(&self.visible(report.culprit))));
         }
         // A payer does not learn the payee's balance.
-        execution.report.balances.retain(|after| caller.token.rights.sees(&after.name));
-        Ok(execution)
+        report.balances.retain(|after| caller.token.rights.sees(&after.name));
+        Ok(report)
     }
 
     /// A write that refers to another one by id does not reveal that one's accounts to a token without access to them.

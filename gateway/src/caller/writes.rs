@@ -9,7 +9,7 @@ use raftbank_client::bodies::NewStep;
 use raftbank_client::ledger::{
     Account, AmountLimit, Entry, Metadata, Operation, Pending, RelatedHold, RequestId, Step,
 };
-use raftbank_client::{Draft, Facts, Form, Freshness, Prepared, RecordedEntry, request_id};
+use raftbank_client::{Built, Draft, Facts, Form, Freshness, RecordedEntry, request_id};
 
 use super::Caller;
 use crate::problem::Problem;
@@ -96,16 +96,16 @@ impl Caller {
     ///
     /// # Errors
     /// Access is denied, and the problem names the step.
-    pub fn may_take(&self, id: &RequestId, prepared: &Prepared, facts: &Facts) -> Result<(), Problem> {
+    pub fn may_take(&self, id: &RequestId, built: &Built, facts: &Facts) -> Result<(), Problem> {
         self.may_use(id)?;
-        for (number, step) in prepared.transaction.steps.iter().enumerate() {
+        for (number, step) in built.transaction.steps.iter().enumerate() {
             if let Step::Hold { id, .. } = step {
                 self.may_use(id).map_err(|problem| problem.in_step(number))?;
             }
         }
-        let own = prepared.holds.iter().filter(|(id, hold)| self.has_placed(id, hold, facts));
-        let checked =
-            self.token.rights.check_steps(&self.token.name, &own.map(|(id, _)| id.clone()).collect(), prepared);
+        let own = built.holds.iter().filter(|(id, hold)| self.has_placed(id, hold, facts));
+        let own = own.map(|(id, _)| id.clone()).collect();
+        let checked = self.token.rights.check_steps(&self.token.name, &own, &built.transaction, &built.holds);
         checked.map_err(|(step, denied)| self.deny(denied).in_step(step))
     }
 
@@ -113,16 +113,11 @@ impl Caller {
     ///
     /// # Errors
     /// They exceed it, and the problem names the step.
-    pub fn within_limit(
-        &self,
-        id: &RequestId,
-        prepared: &Prepared,
-        facts: &Facts,
-    ) -> Result<Option<AmountLimit>, Problem> {
+    pub fn within_limit(&self, id: &RequestId, built: &Built, facts: &Facts) -> Result<Option<AmountLimit>, Problem> {
         if !self.token.rights.is_limited() {
             return Ok(None);
         }
-        let budget = self.token.rights.budget(prepared, &facts.refunded);
+        let budget = self.token.rights.budget(&built.transaction, &built.holds, &facts.refunded);
         if budget.excess.is_some() && budget.stated_amounts_fit {
             // The excess rests on a read. The node may be behind, or the state has changed since the first attempt.
             facts.require(Freshness::Current)?;

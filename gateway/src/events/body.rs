@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
-    Account, Entry, EntryLine, Header, HoldRef, LineKind, Metadata, Operation, Outcome, Pending, RelatedHold, Request,
-    RequestId, Step, Transaction,
+    Account, Entry, EntryLine, Header, HoldRef, LineKind, Metadata, Outcome, Pending, RelatedHold, Request, RequestId,
+    Step, Transaction,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -224,9 +224,9 @@ fn as_single_verb(request: &Request, transaction: &Transaction, step: &Step, lin
     // Released consumers take `post` for the end of a hold.
     let is_partial = lines.first().is_some_and(|line| line.kind == LineKind::PartialCapture);
     let operation = match step {
-        Step::ForcedTransfer(leg) => Step::Transfer(leg.clone()).operation(),
+        Step::ForcedTransfer(leg) => Some(leg.clone().into()),
         Step::PartialPost { hold, amount, memo } if !is_partial => {
-            Some(Operation::Post { pending: hold.clone(), amount: Some(*amount), memo: memo.clone() })
+            Step::Post { hold: hold.clone(), amount: Some(*amount), memo: memo.clone() }.operation()
         }
         step => step.operation(),
     };

@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_client::Prepared;
 use raftbank_client::ledger::{
     Amount, AmountLimit, Asset, Leg, Money, Pending, PendingStatus, RefundBalance, Refundable, RefundedParts,
     RequestId, Returned, Step, Transaction,
@@ -59,13 +58,17 @@ impl Rights {
     }
 
     /// Counts steps that have passed [`Rights::check_steps`].
-    pub fn budget(&self, prepared: &Prepared, refunded: &Refunded) -> Budget {
-        let transaction = &prepared.transaction;
+    pub fn budget(
+        &self,
+        transaction: &Transaction,
+        holds: &BTreeMap<RequestId, Pending>,
+        refunded: &Refunded,
+    ) -> Budget {
         let mut tally = Tally {
             rights: self,
             transaction,
             refunded: refunded.clone(),
-            holds: prepared.holds.clone(),
+            holds: holds.clone(),
             counted: BTreeSet::new(),
             sums: BTreeMap::new(),
             excess: None,

@@ -1,7 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
 use clap::ValueEnum;
-use raftbank_client::Prepared;
 use raftbank_client::ledger::{
     Amount, Asset, Author, Leg, Money, Operation, Original, Pending, RequestId, Step, Transaction,
 };
@@ -73,9 +72,11 @@ impl Rights {
         };
         let holds = hold.iter().map(|hold| (id.clone(), hold.pending.clone())).collect();
         let own = hold.iter().filter(|hold| hold.is_own).map(|_| id.clone()).collect();
-        let prepared = Prepared { transaction: Transaction::new(steps, originals), holds };
-        let denied = self.check_steps(&Author::parse("me").unwrap(), &own, &prepared).err();
-        denied.or(self.budget(&prepared, &Default::default()).excess).map_or(Ok(()), |(_, denied)| Err(denied))
+        let transaction = Transaction::new(steps, originals);
+        let denied = self.check_steps(&Author::parse("me").unwrap(), &own, &transaction, &holds).err();
+        denied
+            .or(self.budget(&transaction, &holds, &Default::default()).excess)
+            .map_or(Ok(()), |(_, denied)| Err(denied))
     }
 }
 

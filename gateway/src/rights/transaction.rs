@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_client::Prepared;
 use raftbank_client::ledger::{
-    Account, Amount, Author, Leg, Money, Pending, Refundable, RefundedParts, RequestId, Step,
+    Account, Amount, Author, Leg, Money, Pending, Refundable, RefundedParts, RequestId, Step, Transaction,
 };
 
 use super::{Denied, Hold, Rights, Role};
@@ -13,15 +12,15 @@ struct Check<'a> {
     rights: &'a Rights,
     name: &'a Author,
     own_holds: &'a BTreeSet<RequestId>,
-    prepared: &'a Prepared,
+    holds: &'a BTreeMap<RequestId, Pending>,
     refunded: RefundedParts<'a>,
     /// The holds that earlier steps create.
     placed: BTreeMap<&'a RequestId, Pending>,
 }
 
 impl Rights {
-    /// Whether the token called `name` may take these steps, apart from their sum: see [`Rights::budget`]. `own_holds`
-    /// are the existing holds that it has created, as in [`Hold::is_own`].
+    /// Whether the token called `name` may take these steps, apart from their sum: see [`Rights::budget`]. `holds` are
+    /// those that the steps use, and `own_holds` the existing ones that it has created, as in [`Hold::is_own`].
     ///
     /// # Errors
     /// The first step that it may not take, and why.
@@ -29,11 +28,12 @@ impl Rights {
         &self,
         name: &Author,
         own_holds: &BTreeSet<RequestId>,
-        prepared: &Prepared,
+        transaction: &Transaction,
+        holds: &BTreeMap<RequestId, Pending>,
     ) -> Result<(), (usize, Denied)> {
-        let refunded = prepared.transaction.refunded_parts();
-        let mut check = Check { rights: self, name, own_holds, prepared, refunded, placed: BTreeMap::new() };
-        prepared.transaction.steps.iter().enumerate().try_for_each(|(number, step)| {
+        let refunded = transaction.refunded_parts();
+        let mut check = Check { rights: self, name, own_holds, holds, refunded, placed: BTreeMap::new() };
+        transaction.steps.iter().enumerate().try_for_each(|(number, step)| {
             check.step(step).map_err(|denied| match denied {
                 // Guessing an id does not reveal whose payment it is.
                 Denied::Account(_) if is_by_id(step) => (number, Denied::Foreign),
@@ -107,7 +107,7 @@ impl<'a> Check<'a> {
     }
 
     fn hold(&self, id: &RequestId) -> Result<Hold, Denied> {
-        let pending = self.placed.get(id).or_else(|| self.prepared.holds.get(id)).cloned().ok_or(Denied::Foreign)?;
+        let pending = self.placed.get(id).or_else(|| self.holds.get(id)).cloned().ok_or(Denied::Foreign)?;
         Ok(Hold { pending, is_own: self.placed.contains_key(id) || self.own_holds.contains(id) })
     }
 }

@@ -48,9 +48,6 @@ pub struct MovementRow {
     /// The canonically encoded request and its outcome.
     #[serde(with = "serde_bytes")]
     pub entry: Vec<u8>,
-    /// The hold that it posts or voids, canonically encoded as it was created, and the hold's memo. Of a
-    /// transaction, the first such hold. For a committed single verb, its amount is what was held when it ended.
-    pub hold: Option<(Vec<u8>, String)>,
 }
 
 /// The result of a verification.

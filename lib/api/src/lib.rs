@@ -27,6 +27,7 @@ pub mod relay_problem;
 mod reply;
 mod report;
 mod request;
+mod rows;
 mod search;
 pub mod settings;
 mod state;
@@ -67,14 +68,14 @@ pub use relay::{
 };
 pub use reply::NodeReply;
 pub use report::{
-    AssetRow, ChartRow, LegRow, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow, PostingsPage,
-    ReportPart, ReportQuery, ReportReply, ReportRows, RequestColumns, RowCursor, SpanAccountRow, StatementFigures,
-    StatementStart, Turnover,
+    AssetRow, ChartRow, PAGE_ROWS_MAX, PaymentsPage, PostingFilter, PostingsPage, ReportPart, ReportQuery, ReportReply,
+    ReportRows, RowCursor, SpanAccountRow, StatementFigures, StatementStart, Turnover,
 };
 pub use request::{
     Command, Consistency, DaemonRequest, IndexQuery, LeaderRequest, Listing, NodeQuery, NodeRequest, Query,
     RelayListRequest, Requests, StateQuery, Write,
 };
+pub use rows::{Part, Payment, Posting};
 pub use search::{
     ACCOUNT_METADATA_KEY, LineFilter, LineSearch, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery,
 };

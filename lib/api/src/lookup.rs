@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AssetRow, HeldRow, PostingRow};
+use crate::{AssetRow, HeldRow, Posting};
 
 /// One entry, without the rest of its block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,7 +73,7 @@ pub struct HistoryPageReply {
     /// The account's asset.
     pub asset: AssetRow,
     /// The postings, in the requested order.
-    pub rows: Vec<PostingRow>,
+    pub rows: Vec<Posting>,
     /// Height and index of the last row, if more follow.
     pub next: Option<(u64, u32)>,
 }

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{MovementRow, When};
+use crate::{MovementRow, Payment, Posting, When};
 
 /// Maximum number of rows in a page of a report.
 pub const PAGE_ROWS_MAX: u32 = 4_096;
@@ -151,14 +151,14 @@ pub enum ReportRows {
     /// Postings.
     Postings {
         /// The rows.
-        rows: Vec<PostingRow>,
+        rows: Vec<Posting>,
         /// The running balance where the page ends. After the last page it must equal the closing balance.
         balance: i128,
     },
     /// Payments.
     Payments {
         /// The rows.
-        rows: Vec<PaymentRow>,
+        rows: Vec<Payment>,
         /// Approximate progress: the span's blocks up to the last one that this page read, and all of them.
         blocks: (u64, u64),
     },
@@ -223,90 +223,6 @@ pub struct ChartRow {
 
 /// An asset's code and its number of decimals. The code is empty in a ledger without assets.
 pub type AssetRow = (String, u8);
-
-/// The fields that all rows of one request share.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestColumns {
-    /// Height of the containing block.
-    pub height: u64,
-    /// Zero-based index in the block.
-    pub index: u32,
-    /// The value date as `YYYYMMDD`.
-    pub day: u32,
-    /// The request id.
-    pub id: String,
-    /// The canonical byte of its verb.
-    pub verb: u8,
-    /// The author; empty if none was recorded.
-    pub by: String,
-}
-
-/// One line of an account's history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PostingRow {
-    /// Its request.
-    pub request: RequestColumns,
-    /// Time of the block, in Unix milliseconds.
-    pub time_ms: u64,
-    /// The canonical byte of the outcome.
-    pub outcome: u8,
-    /// The leg of a linked transfer, or the step of a transaction.
-    pub leg: Option<u32>,
-    /// The other account.
-    pub counterpart: Option<String>,
-    /// The requested amount in minor units. A refused request may name another asset than the account's.
-    pub amount: Option<(u64, AssetRow)>,
-    /// The number of its kind of step; `None` for a request that manages the account.
-    pub kind: Option<u8>,
-    /// The hold that it captures, adjusts or voids, or that a step of a transaction places.
-    pub hold: Option<String>,
-    /// The payment that it refunds.
-    pub refunds: Option<String>,
-    /// The refunded total as a decimal number, and the id of the latest refund.
-    pub refunded: Option<(String, String)>,
-    /// Its own memo, or else the inherited one.
-    pub memo: String,
-    /// Its own and inherited metadata, sorted by key.
-    pub metadata: Vec<(String, String)>,
-    /// The change of the balance.
-    pub change: i128,
-    /// The running balance.
-    pub balance: i128,
-    /// Whether its step skips the checks of funds and freezes.
-    pub is_forced: bool,
-}
-
-/// A request that moved money, or one movement of a transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PaymentRow {
-    /// Its request.
-    pub request: RequestColumns,
-    /// The hold that it captures.
-    pub hold: Option<String>,
-    /// The author of that hold if it required four eyes, otherwise empty.
-    pub held_by: String,
-    /// The payment that it refunds.
-    pub refunds: Option<String>,
-    /// Its own and inherited metadata, sorted by key.
-    pub metadata: Vec<(String, String)>,
-    /// The legs that match the search.
-    pub legs: Vec<LegRow>,
-}
-
-/// One movement of a payment.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LegRow {
-    /// The payer.
-    pub from: String,
-    /// The payee.
-    pub to: String,
-    /// The amount in minor units.
-    pub amount: (u64, AssetRow),
-    /// Its own memo, or else the inherited one.
-    pub memo: String,
-    /// Whether it skipped the checks of funds and freezes.
-    pub is_forced: bool,
-}
 
 /// An account that a journal declares.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -89,7 +89,8 @@ pub struct RelatedHoldRow {
     pub index: u32,
     /// The hold's id.
     pub id: String,
-    /// The hold, canonically encoded, as in [`crate::MovementRow::hold`].
+    /// The hold as it was placed, canonically encoded. For a committed single verb, its amount is what was held when it
+    /// ended.
     #[serde(with = "serde_bytes")]
     pub pending: Vec<u8>,
     /// Its memo.

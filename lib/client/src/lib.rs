@@ -24,7 +24,7 @@
 //! ```
 //!
 //! [`NodeClient::build`] makes an operation from steps, and refuses probable mistakes.
-//! [`NodeClient::execute_with_effects`] also returns what moved and the cause of a refusal, and can do a dry run.
+//! [`NodeClient::execute`] also returns what moved and the cause of a refusal, and can do a dry run.
 //! Other methods return a statement ([`NodeClient::report`]), the details of a payment ([`NodeClient::show`]) or a
 //! receipt ([`NodeClient::receipt_for`]). [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
@@ -55,13 +55,12 @@ pub use output::{bodies, journal, text};
 #[doc(hidden)]
 pub use output::{payment, words};
 pub use raftbank_api as api;
-pub use raftbank_api::{ApiError, Consistency, PAGE_ROWS_MAX, PostingFilter, Turnover};
+pub use raftbank_api::{ApiError, Consistency, PAGE_ROWS_MAX, Part, Payment, Posting, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_ledger::Form;
 pub use raftbank_query::{
-    Decimal, Facts, Freshness, Matcher, Moved, Part, Payment, Posting, RecordedEntry, RefundablePart, Report,
-    ReportPrefix, STALE_FACTS, Search, annotated, check_height, headline_amounts, main_line, matches_search,
-    mistaken_height, principal_lines,
+    Decimal, Facts, Freshness, Matcher, Moved, RecordedEntry, RefundablePart, Report, ReportPrefix, STALE_FACTS,
+    Search, annotated, check_height, headline_amounts, main_line, matches_search, mistaken_height, principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::ScannedAccount;
@@ -82,7 +81,7 @@ pub use read::shown::{RequestDetails, Returned, Shown};
 pub use read::totals::{TotalsAt, attest, prefix};
 pub use read::turnover::{TurnoverPage, TurnoverReport, TurnoverRow, count_accounts};
 pub use transport::{Client, OTHER_CLUSTER, Stream, retry};
-pub use write::{Built, Culprit, Draft, DryRun, Execution, Prepared, StepError, WriteOptions, WriteReport, far_date};
+pub use write::{Built, Culprit, Draft, StepError, WriteOptions, WriteReport, far_date};
 
 /// A client for one or more nodes.
 pub type NodeClient = Client<api::NodeRequest>;

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use raftbank_ledger::{
-    Archived, Day, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Operation, Pending, Replay, RequestId, Returned,
+    Archived, Day, Entry, Fetched, IdRecord, Leaf, LineKind, LocalDate, Pending, Replay, RequestId, Returned,
 };
 use raftbank_query::Position;
 
@@ -87,7 +87,7 @@ impl View {
         let height = position.height();
         let index = position.index();
         let is_hold_step = request.id != *id;
-        let hold = if is_hold_step || matches!(request.operation, Operation::Pending { .. }) {
+        let hold = if is_hold_step || request.operation.single_kind() == Some(LineKind::Hold) {
             self.last_row(&keys::named(keys::HOLD, id.as_str()), as_of, as_of)?
         } else {
             None
@@ -146,7 +146,7 @@ impl View {
 
     /// Caches a hold that a scan has read, because it is likely to come across the capture soon.
     pub(crate) fn expect_capture(&self, position: Position, time_ms: u64, entry: &Entry) {
-        if matches!(entry.request.operation, Operation::Pending { .. }) {
+        if entry.request.operation.single_kind() == Some(LineKind::Hold) {
             self.tables.recent_finds.insert(self.hash(&entry.request.id), position, time_ms, entry);
         }
     }

@@ -1,5 +1,6 @@
 //! Days, for the value dates of payments.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 use crate::bytes::{DecodeError, Reader};
@@ -7,8 +8,17 @@ use crate::bytes::{DecodeError, Reader};
 const DAY_MS: u64 = 86_400_000;
 
 /// A date in the years 1970 to 9999, stored as a decimal number such as 20261130.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "u32")]
 pub struct Day(u32);
+
+impl TryFrom<u32> for Day {
+    type Error = &'static str;
+
+    fn try_from(number: u32) -> Result<Self, Self::Error> {
+        Self::of_number(number).ok_or("not a date")
+    }
+}
 
 impl Day {
     /// Returns the date, or `None` if it does not exist or is out of range.

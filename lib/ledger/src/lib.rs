@@ -65,8 +65,8 @@ pub use money::remainder::Remainder;
 pub use money::request::{
     AmountLimit, Effect, Failure, Form, HoldShare, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, MEMO_BYTES_MAX,
     METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, RefundBalance,
-    RefundCap, Refundable, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, Step, TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX,
-    Transaction, VALUE_BYTES_MAX,
+    RefundCap, Refundable, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, SingleRefund, Step, TIMEOUT_MS_MAX,
+    TRANSACTION_BYTES_MAX, Transaction, Unrefundable, VALUE_BYTES_MAX,
 };
 pub use money::totals::{Attestation, Prefix, Total, Totals};
 pub use money::verb::{Privilege, Verb, WALLET_LEVEL};

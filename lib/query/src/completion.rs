@@ -56,7 +56,7 @@ pub fn from_index(reply: &mut ExecutedReply, source: &impl Source, today: Day, i
             reply.cause = recorded_cause(&entry);
         }
         if let Some((payment, Money { asset, .. })) = exceeded_payment(&entry) {
-            let total = source.refund_total(payment, 0..=source.head())?;
+            let total = source.refund_total(&payment, 0..=source.head())?;
             reply.detail = total.map(|total| format!("{} already refunded", asset.tell(total.amount.into())));
         }
         return Ok(());
@@ -85,9 +85,13 @@ fn decode_holds(reply: &ExecutedReply) -> BTreeMap<RequestId, Pending> {
 }
 
 /// The payment and the amount of a single refund that was refused as too large.
-fn exceeded_payment(entry: &Entry) -> Option<(&RequestId, Money)> {
-    let Operation::Reverse { original, amount: Some(amount), .. } = &entry.request.operation else { return None };
-    (entry.outcome == Outcome::Refused(Refusal::ExceedsOriginal)).then_some((&original.id, *amount))
+fn exceeded_payment(entry: &Entry) -> Option<(RequestId, Money)> {
+    let is_exceeded = entry.outcome == Outcome::Refused(Refusal::ExceedsOriginal);
+    if !is_exceeded || entry.request.transaction().is_some() {
+        return None;
+    }
+    let [Step::Refund { request, amount, .. }] = &entry.request.steps()[..] else { return None };
+    Some((request.clone(), (*amount)?))
 }
 
 fn missing_accounts(operation: &Operation, state: &State) -> Option<String> {

@@ -1,7 +1,7 @@
 //! Decides whether an entry meets the criteria of a search, apart from its period.
 
 use raftbank_api::{ACCOUNT_METADATA_KEY, SearchQuery};
-use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, Money, Operation, Outcome, RequestId};
+use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, LineKind, Money, Operation, Outcome, RequestId};
 
 use crate::headline::shares;
 use crate::words::{Hits, Words};
@@ -68,7 +68,7 @@ impl<'a> Matcher<'a> {
         let is_amount =
             |money: Money| query.amount.as_ref().is_none_or(|text| money.asset.amount(text) == Ok(money.amount));
         let mut has_amount = query.amount.is_none();
-        let has_several = operation.has_steps() || matches!(operation, Operation::Reverse { .. });
+        let has_several = operation.has_steps() || operation.single_kind() == Some(LineKind::Refund);
         let needs_sums = has_several && (!has_amount || self.words.has_amount());
         let mut lines = Vec::new();
         let holds = |id: &RequestId| holds(id).filter(|hold| self.inherits([&hold.pending.from, &hold.pending.to]));

@@ -1,61 +1,10 @@
 //! Payments as searches and exports show them.
 
-use raftbank_ledger::{Account, Day, EntryLine, Metadata, Money, RequestId};
+use raftbank_api::{Part, Payment};
+use raftbank_ledger::{Account, EntryLine, Money, RequestId};
 
 use crate::Moved;
 use crate::words::{CURRENCY_SIGNS, Words};
-
-/// One request that moved money.
-#[derive(Clone, Debug)]
-pub struct Payment {
-    /// The value date.
-    pub date: Day,
-    /// Height of the containing block.
-    pub height: u64,
-    /// Index in the block.
-    pub index: u32,
-    /// The request id.
-    pub id: RequestId,
-    /// The request's verb.
-    pub verb: &'static str,
-    /// The author; empty if none was recorded.
-    pub by: String,
-    /// The hold that it captures; of a transaction, the first.
-    pub pending: Option<RequestId>,
-    /// The hold's author if it required four-eyes approval, otherwise empty.
-    pub held_by: String,
-    /// The payment that this refunds; of a transaction, the first.
-    pub reverses: Option<RequestId>,
-    /// The request's metadata, completed by that of its hold or of the payment that it refunds.
-    pub metadata: Metadata,
-    /// The legs: one, or several for a linked transfer or a transaction.
-    pub parts: Vec<Part>,
-}
-
-impl Payment {
-    /// The payment in a row; `None` if it moved no money.
-    pub fn of(moved: &Moved) -> Option<Self> {
-        payments_of(moved).into_iter().reduce(|mut whole, step| {
-            if whole.pending.is_none() {
-                whole.pending = step.pending;
-                whole.held_by = step.held_by;
-            }
-            whole.reverses = whole.reverses.or(step.reverses);
-            whole.parts.extend(step.parts);
-            Self { metadata: moved.entry.request.metadata.clone(), ..whole }
-        })
-    }
-
-    /// Whether any of its legs is forced.
-    pub fn is_forced(&self) -> bool {
-        self.parts.iter().any(|part| part.is_forced)
-    }
-
-    /// The id of the hold that it captures, or an empty string.
-    pub fn holds(&self) -> &str {
-        self.pending.as_ref().map_or("", RequestId::as_str)
-    }
-}
 
 /// The payments in a row. Each movement of a transaction is one, because each can capture or refund something else.
 pub fn payments_of(moved: &Moved) -> Vec<Payment> {
@@ -93,21 +42,6 @@ pub(crate) fn payments_where(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -
     };
     moved.entry.for_each_line(|id| moved.related_hold(id), add_line);
     payments
-}
-
-/// One leg of a payment.
-#[derive(Clone, Debug)]
-pub struct Part {
-    /// The payer.
-    pub from: Account,
-    /// The payee.
-    pub to: Account,
-    /// The amount.
-    pub amount: Money,
-    /// The memo.
-    pub memo: String,
-    /// Whether it skipped the checks of funds and freezes.
-    pub is_forced: bool,
 }
 
 /// The criteria of a payment search. Every criterion that is set must match.

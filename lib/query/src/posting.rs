@@ -1,61 +1,9 @@
 //! The lines of an account's history or statement.
 
-use raftbank_ledger::{
-    Account, Asset, Balance, Day, EntryLine, LineKind, Metadata, Money, Operation, Outcome, RequestId, Step,
-};
+use raftbank_api::Posting;
+use raftbank_ledger::{Account, Asset, Balance, EntryLine, LineKind, Operation, Outcome, Step};
 
 use crate::Moved;
-
-/// One line of an account's history: a movement that involves the account, or a request that names it but moves no
-/// money. Each leg of a linked transfer is a separate posting.
-#[derive(Clone, Debug)]
-pub struct Posting {
-    /// Height of the containing block.
-    pub height: u64,
-    /// The request's index in the block.
-    pub index: u32,
-    /// Zero-based leg index within a linked transfer, or step within a transaction.
-    pub leg: Option<usize>,
-    /// The block's time.
-    pub time_ms: u64,
-    /// The value date.
-    pub date: Day,
-    /// The request's id.
-    pub id: RequestId,
-    /// The author; empty if none was recorded.
-    pub by: String,
-    /// The request's verb.
-    pub verb: &'static str,
-    /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account. A step that
-    /// opens the account, or a draw that moved nothing, has a kind but no amount. So has the refused refund of a draw,
-    /// for one of several sources, because the amount would reveal what the others paid.
-    pub kind: Option<LineKind>,
-    /// The request's outcome.
-    pub outcome: Outcome,
-    /// The hold that it captures, adjusts or voids, or that a step of a transaction places.
-    pub pending: Option<RequestId>,
-    /// The amount that it moved, reserved or released, or that a refused request asked for.
-    pub amount: Option<Money>,
-    /// The amount reserved, if it places a hold.
-    pub holds: Option<Money>,
-    /// The payment that this refunds.
-    pub reverses: Option<RequestId>,
-    /// The amount refunded so far, and the id of the latest refund. One of several captures counts as refunded as far
-    /// as the refunds of its hold leave nothing for it.
-    pub returned: Option<(String, String)>,
-    /// The counterparty, if any.
-    pub counterpart: Option<Account>,
-    /// The memo. A capture, void or refund without one inherits that of its hold or payment.
-    pub memo: String,
-    /// The request's metadata, completed by that of its hold or payment.
-    pub metadata: Metadata,
-    /// The change of the account's balance.
-    pub change: Balance,
-    /// The running balance.
-    pub balance: Balance,
-    /// Whether its step skips the checks of funds and freezes.
-    pub is_forced: bool,
-}
 
 /// An account statement for a range.
 #[derive(Clone, Debug)]

@@ -16,7 +16,7 @@ pub const HOLD_METADATA_KEY: &str = ":hold";
 /// # Errors
 /// See [`Error`].
 pub fn related_holds(source: &impl Source, entry: &Entry, at: Position) -> Result<Vec<RelatedHold>, Error> {
-    let mut holds = find_holds(source, entry, entry.related_holds(), at)?;
+    let mut holds = find_holds(source, entry, at)?;
     let refunded = if holds.is_empty() { BTreeSet::new() } else { entry.refunded_holds() };
     for hold in holds.iter_mut().filter(|hold| refunded.contains(&hold.id)) {
         hold.capture_metadata = capture_metadata(source, &hold.id, at)?;
@@ -24,21 +24,11 @@ pub fn related_holds(source: &impl Source, entry: &Entry, at: Position) -> Resul
     Ok(holds)
 }
 
-/// The hold that an entry captures or voids, as in [`related_holds`]. For a transaction, the first such hold.
-pub(crate) fn ended_hold(source: &impl Source, entry: &Entry, at: Position) -> Result<Option<RelatedHold>, Error> {
-    Ok(find_holds(source, entry, entry.request.operation.ended_hold(), at)?.pop())
-}
-
-fn find_holds<'a>(
-    source: &impl Source,
-    entry: &Entry,
-    ids: impl IntoIterator<Item = &'a RequestId>,
-    at: Position,
-) -> Result<Vec<RelatedHold>, Error> {
+fn find_holds(source: &impl Source, entry: &Entry, at: Position) -> Result<Vec<RelatedHold>, Error> {
     let mut holds = Vec::new();
     // The steps of a transaction often refer to the holds of one earlier transaction.
     let mut placing: Option<(Position, u64, Entry)> = None;
-    for id in ids {
+    for id in entry.related_holds() {
         if !placing.as_ref().is_some_and(|(.., entry)| entry.ids().any(|placed| placed == id)) {
             placing = source.find(id)?;
         }

@@ -1,6 +1,6 @@
 //! An entry with its position and the holds that its lines depend on.
 
-use raftbank_ledger::{Day, Entry, EntryLine, HoldRef, Metadata, Pending, RelatedHold, RequestId};
+use raftbank_ledger::{Day, Entry, EntryLine, HoldRef, Metadata, RelatedHold, RequestId};
 
 use crate::{Error, Position, Source, related_holds};
 
@@ -15,18 +15,16 @@ pub struct Moved {
     pub time_ms: u64,
     /// The request with its outcome.
     pub entry: Entry,
-    /// The hold that it captures or voids, as it was placed, and the hold's memo. Of a transaction, the first such hold.
-    pub hold: Option<(Pending, String)>,
-    /// Every hold that its lines depend on. Empty if the node sent only [`Moved::hold`].
+    /// Every hold that its lines depend on. Empty in a list that does not show lines.
     pub related: Vec<RelatedHold>,
 }
 
 impl Moved {
-    /// Reads an entry with its related holds. It leaves [`Moved::hold`] empty, which they supersede.
+    /// Reads an entry with its related holds.
     pub(crate) fn read(source: &impl Source, position: Position) -> Result<Self, Error> {
         let (time_ms, entry) = source.entry(position)?;
         let related = related_holds(source, &entry, position)?;
-        Ok(Self { height: position.height(), index: position.index(), time_ms, entry, hold: None, related })
+        Ok(Self { height: position.height(), index: position.index(), time_ms, entry, related })
     }
 
     /// The request's value date.
@@ -53,7 +51,6 @@ impl Moved {
     }
 
     pub(crate) fn related_hold(&self, id: &RequestId) -> Option<HoldRef<'_>> {
-        let first = || self.hold.as_ref().filter(|_| self.entry.request.operation.ended_hold() == Some(id));
-        RelatedHold::find(&self.related, id).or_else(|| first().map(HoldRef::from))
+        RelatedHold::find(&self.related, id)
     }
 }

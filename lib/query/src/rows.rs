@@ -3,35 +3,27 @@
 use raftbank_api::{MovementRow, NodeReply};
 use raftbank_ledger::Entry;
 
-use crate::related::ended_hold;
 use crate::sink::deliver;
-use crate::{Error, Position, Sink, Source};
+use crate::{Error, Position, Sink};
 
 /// A reply is sent once it reaches this size.
 const REPLY_BYTES: usize = 256 << 10;
 
-pub struct Rows<'a, S, K> {
-    source: &'a S,
+pub struct Rows<'a, K> {
     sink: &'a K,
     rows: Vec<MovementRow>,
     bytes: usize,
 }
 
-impl<'a, S: Source, K: Sink> Rows<'a, S, K> {
-    pub fn new(source: &'a S, sink: &'a K) -> Self {
-        Self { source, sink, rows: Vec::new(), bytes: 0 }
-    }
-
-    pub fn push_at(&mut self, position: Position) -> Result<(), Error> {
-        let (time_ms, entry) = self.source.entry(position)?;
-        self.push(position, time_ms, &entry)
+impl<'a, K: Sink> Rows<'a, K> {
+    pub fn new(sink: &'a K) -> Self {
+        Self { sink, rows: Vec::new(), bytes: 0 }
     }
 
     pub fn push(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<(), Error> {
-        let hold = ended_hold(self.source, entry, position)?.map(|hold| (hold.pending.encode(), hold.memo));
         let entry = entry.encode();
-        self.bytes += 32 + entry.len() + hold.as_ref().map_or(0, |(hold, memo)| hold.len() + memo.len());
-        self.rows.push(MovementRow { height: position.height(), index: position.index(), time_ms, entry, hold });
+        self.bytes += 32 + entry.len();
+        self.rows.push(MovementRow { height: position.height(), index: position.index(), time_ms, entry });
         if self.bytes >= REPLY_BYTES { self.flush() } else { Ok(()) }
     }
 

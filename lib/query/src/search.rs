@@ -38,7 +38,7 @@ struct Searcher<'a, S, K> {
     sieve: Sieve<'a>,
     account: Option<&'a Account>,
     bounds: Bounds,
-    rows: Rows<'a, S, K>,
+    rows: Rows<'a, K>,
     /// The holds of the rows, not yet sent.
     holds: Vec<RelatedHoldRow>,
     found: u32,
@@ -80,7 +80,7 @@ pub fn search(
         sieve: Sieve::new(filter)?,
         account: account.as_ref(),
         bounds,
-        rows: Rows::new(source, sink),
+        rows: Rows::new(sink),
         holds: Vec::new(),
         found: 0,
         spent: 0,

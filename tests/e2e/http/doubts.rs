@@ -70,7 +70,7 @@ async fn record(api: &Api, id: &str, date: Option<&str>, operation: Operation) {
 
 async fn transaction(api: &Api, step: Value) -> Operation {
     let step: NewStep = serde_json::from_value(step).unwrap();
-    api.cluster.node(0).within(PATIENCE).transaction(&[step]).await.unwrap().operation()
+    api.cluster.node(0).within(PATIENCE).transaction(&[step]).await.unwrap()
 }
 
 #[tokio::test]

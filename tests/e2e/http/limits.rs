@@ -107,7 +107,7 @@ async fn a_hold_that_grows_after_the_check_is_refused_at_execution() {
         };
         gate.stopped.recv_timeout(PATIENCE).unwrap();
         let meanwhile: Vec<_> = meanwhile.iter().map(|step| serde_json::from_value(step.clone()).unwrap()).collect();
-        let meanwhile = node.transaction(&meanwhile).await.unwrap().operation();
+        let meanwhile = node.transaction(&meanwhile).await.unwrap();
         let meanwhile = raftbank_client::request(request_id(&format!("raise-{number}")).unwrap(), None, meanwhile);
         assert_eq!(node.write(&meanwhile.unwrap()).await.unwrap().outcome, WriteOutcome::Committed);
         gate.resume.send(()).unwrap();

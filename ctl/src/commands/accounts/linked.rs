@@ -1,20 +1,20 @@
 //! `linked`: a payment file as one request.
 
+use raftbank_ledger::{Form, Step, Transaction};
 use std::path::PathBuf;
 
 use clap::Args;
 use raftbank_api::{FailKind, WriteOutcome};
 use raftbank_client::request;
-use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Operation, Request};
+use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Request};
 
 use super::batch::forecast::Forecast;
 use crate::args::{DateArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::files;
 use crate::output::note;
 use crate::payment_file::{self, Column, FileArgs, PaymentFile, Priced, Row, Schema, at_line};
-use crate::submit;
+use crate::{files, submit};
 
 pub const SCHEMA: Schema = Schema {
     columns: &[Column::From, Column::To, Column::Amount, Column::Memo],
@@ -84,13 +84,10 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
             row.memo.clone_from(&args.memo.memo);
         }
     }
-    let leg = |(row, amount): &(Row, Money)| Leg {
-        from: row.from.clone(),
-        to: row.to.clone(),
-        amount: *amount,
-        memo: row.memo.clone(),
+    let step = |(row, amount): &(Row, Money)| {
+        Step::Transfer(Leg { from: row.from.clone(), to: row.to.clone(), amount: *amount, memo: row.memo.clone() })
     };
-    let operation = Operation::Linked { legs: rows.iter().map(leg).collect() };
+    let operation = Transaction::new(rows.iter().map(step).collect(), Vec::new()).into_operation(Form::Linked, None);
     let write = WriteArgs::new(args.id, args.meta, false);
     if args.reading.dry_run {
         let request = submit::build(&write, DateArg { date }, operation)?;
@@ -117,7 +114,7 @@ async fn preview(context: &Context, priced: &Priced, rows: &[(Row, Money)], whol
         let mut alone = Vec::new();
         for (row, amount) in rows {
             let Row { from, to, memo, date, .. } = row.clone();
-            let transfer = Operation::Transfer { from, to, amount: *amount, memo };
+            let transfer = Leg { from, to, amount: *amount, memo }.into();
             alone.push((row.clone(), request(submit::random_id(), date, transfer)?));
         }
         let predictions = Forecast::new(&context.node).await.of(&alone).await?;

@@ -5,7 +5,7 @@ use raftbank_api::{ErrorCause, codes};
 use raftbank_client::bodies::NewStep;
 use raftbank_client::text::without_step_label;
 use raftbank_client::{Form, request_id};
-use raftbank_ledger::{Operation, RequestId};
+use raftbank_ledger::{RequestId, Step};
 
 use crate::args::{AmountArg, AssetArg, DateArg, MemoArg, WriteArgs, number};
 use crate::context::Context;
@@ -73,9 +73,8 @@ pub async fn run(context: &mut Context, args: RefundArgs) -> Result<(), Failure>
 async fn with_hint(context: &Context, payment: &RequestId, failure: Failure) -> Failure {
     if failure.code == codes::NOT_REVERSIBLE
         && let Ok(found) = context.node.look_up_entry(payment).await
-        && let Operation::Reverse { original, .. } = found.entry.request.operation
+        && let [Step::Refund { request: original, .. }] = &found.entry.request.steps()[..]
     {
-        let original = original.id;
         return failure.hint(format!(
             "to pay it again, use bankctl transfer; to see the original payment: bankctl show {original}"
         ));

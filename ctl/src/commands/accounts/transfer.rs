@@ -1,12 +1,12 @@
 //! `transfer`: a single transfer, a hold or a batch. `hold` is short for `transfer --pending`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use raftbank_client::Form;
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep};
-use raftbank_ledger::Step;
 
 use super::batch;
 use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs, hold_timeout};
@@ -153,23 +153,18 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
     let memo = args.memo.memo;
     let step = match args.pending {
         // A hold that is a request of its own has the request's id.
-        Some(_) => NewStep::Hold {
+        Some(timeout_ms) => NewStep::Hold {
             id: "hold".to_owned(),
             from,
             to,
             amount,
             asset,
-            expires_in_s: 1,
+            expires_in: Duration::from_millis(timeout_ms),
             memo,
             four_eyes: args.four_eyes,
         },
         None => NewStep::Transfer { from, to, amount, asset, memo, force: args.force },
     };
     let write = WriteArgs::new(args.id, args.meta, dry_run);
-    let mut built = submit::build_step(context, &write, args.date, step, Form::Single).await?;
-    // The flag has milliseconds, and a step in JSON only seconds.
-    if let ([Step::Hold { timeout_ms, .. }], Some(exact)) = (&mut built.prepared.transaction.steps[..], args.pending) {
-        *timeout_ms = exact;
-    }
-    submit::send_built(context, write, args.date, built).await
+    submit::send_step(context, write, args.date, step, Form::Single).await
 }

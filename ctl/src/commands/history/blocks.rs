@@ -189,7 +189,7 @@ fn requests_text(block: &Block, columns: Option<usize>) -> Vec<String> {
             Outcome::Committed => String::new(),
             Outcome::Refused(refusal) => format!("refused ({}): ", refusal.code()),
         };
-        let what = describe::about(&request.operation).join("; ");
+        let what = describe::about(request).join("; ");
         let text = format!("{indent}{:<8}  {refused}{what}", describe::verb(request.verb()));
         let id = format!("id {}", request.id);
         match columns {

@@ -12,8 +12,7 @@ use crate::failure::Failure;
 use crate::moment::{LocalArg, SpanArg};
 use crate::output::report::ReportOutput;
 use crate::output::table::Table;
-use crate::output::{Format, note, to_object};
-use crate::output::{csv, describe};
+use crate::output::{Format, csv, describe, note, to_object};
 
 /// `find`.
 #[derive(Clone, Debug, Args)]
@@ -193,6 +192,6 @@ fn other_json(Moved { height, index, time_ms, entry, .. }: &Moved) -> Value {
 
 fn other_row(Moved { entry, .. }: &Moved, state: String) -> [String; 4] {
     let request = &entry.request;
-    let what = describe::about(&entry.request.operation).join("; ");
+    let what = describe::about(&entry.request).join("; ");
     [request.id.to_string(), describe::verb(request.verb()).to_owned(), state, what]
 }

@@ -78,7 +78,7 @@ fn request_lines(Shown { found, .. }: &Shown, day: Day) -> Vec<String> {
     let verb = describe::verb(request.verb());
     // Legs and steps are aligned below the first.
     let indent = " ".repeat("request    ".len() + verb.len());
-    let about = describe::about(&request.operation).join(&format!("\n{indent}"));
+    let about = describe::about(request).join(&format!("\n{indent}"));
     let asked = match request.date {
         Some(date) if date != day => format!(" (the request asked for the value date {date})"),
         _ => String::new(),

@@ -3,12 +3,12 @@
 use clap::Args;
 use raftbank_client::Form;
 use raftbank_client::bodies::NewStep;
-use raftbank_ledger::Step;
+use std::time::Duration;
 
 use crate::args::{AmountArg, AssetArg, DateArg, MemoArg, WriteArgs, hold_timeout};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::submit::{build_step, send_built, send_step};
+use crate::submit::send_step;
 
 /// `capture`.
 #[derive(Clone, Debug, Args)]
@@ -77,13 +77,9 @@ pub struct AdjustArgs {
 pub async fn adjust(context: &mut Context, args: AdjustArgs) -> Result<(), Failure> {
     let amount = args.amount.get();
     let asset = args.asset.asset;
-    let step = NewStep::Adjust { hold: args.hold, amount, asset, expires_in_s: args.expires_in.map(|_| 1) };
-    let mut built = build_step(context, &args.write, DateArg::default(), step, Form::Single).await?;
-    // The flag has milliseconds, and a step in JSON only seconds.
-    if let [Step::Adjust { timeout_ms, .. }] = &mut built.prepared.transaction.steps[..] {
-        *timeout_ms = args.expires_in;
-    }
-    send_built(context, args.write, DateArg::default(), built).await
+    let step =
+        NewStep::Adjust { hold: args.hold, amount, asset, expires_in: args.expires_in.map(Duration::from_millis) };
+    send_step(context, args.write, DateArg::default(), step, Form::Single).await
 }
 
 /// `void`.

@@ -98,14 +98,7 @@ async fn list(
 fn requests(block: &Block) -> impl Iterator<Item = Moved> {
     let Header { height, time_ms, request_count, .. } = block.header;
     let rows = (0..request_count).zip(&block.entries);
-    rows.map(move |(index, entry)| Moved {
-        height,
-        index,
-        time_ms,
-        entry: entry.clone(),
-        hold: None,
-        related: Vec::new(),
-    })
+    rows.map(move |(index, entry)| Moved { height, index, time_ms, entry: entry.clone(), related: Vec::new() })
 }
 
 async fn block(

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use raftbank_client::bodies::NewStep;
 use raftbank_client::ledger::RequestId;
 use raftbank_client::{Form, account};
+use std::time::Duration;
 
 use crate::api::write::Write;
 use crate::problem::Problem;
@@ -84,9 +85,9 @@ impl Action for Transfer {
             how => {
                 let days = input.get("days").parse().ok().filter(|days| (1..=HOLD_DAYS_MAX).contains(days));
                 let wrong = || Mistake::new("days", format!("enter a whole number of days from 1 to {HOLD_DAYS_MAX}"));
-                let expires_in_s = days.ok_or_else(wrong)? * DAY_S;
+                let expires_in = Duration::from_secs(days.ok_or_else(wrong)? * DAY_S);
                 let four_eyes = how == "eyes";
-                NewStep::Hold { id: id.to_string(), from, to, amount, asset: None, expires_in_s, memo, four_eyes }
+                NewStep::Hold { id: id.to_string(), from, to, amount, asset: None, expires_in, memo, four_eyes }
             }
         };
         Ok(Write::of(&visitor.caller, id, date, &[step], Form::Single).await?)

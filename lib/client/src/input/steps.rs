@@ -1,6 +1,7 @@
 //! The JSON of a transaction, as the gateway and `bankctl transaction` read it.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -58,7 +59,9 @@ pub enum NewStep {
         /// The expected asset.
         asset: Option<String>,
         /// Seconds until the hold expires, up to 366 days.
-        expires_in_s: u64,
+        #[serde(rename = "expires_in_s", deserialize_with = "seconds")]
+        #[cfg_attr(feature = "openapi", schema(value_type = u64))]
+        expires_in: Duration,
         /// Free text, up to 256 bytes of UTF-8.
         #[serde(default, deserialize_with = "null_as_default")]
         memo: String,
@@ -148,7 +151,9 @@ pub enum NewStep {
         /// The expected asset.
         asset: Option<String>,
         /// Seconds from now until the hold expires, up to 366 days.
-        expires_in_s: Option<u64>,
+        #[serde(rename = "expires_in_s", default, deserialize_with = "optional_seconds")]
+        #[cfg_attr(feature = "openapi", schema(value_type = Option<u64>))]
+        expires_in: Option<Duration>,
     },
     /// Opens an account, or reopens a closed one, with the transaction's metadata. Needs feature level 3.
     Open {
@@ -160,6 +165,14 @@ pub enum NewStep {
         #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
         overdraft: Option<Amount>,
     },
+}
+
+fn seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    u64::deserialize(deserializer).map(Duration::from_secs)
+}
+
+fn optional_seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
+    Ok(Option::deserialize(deserializer)?.map(Duration::from_secs))
 }
 
 /// The field `step` of a refund.

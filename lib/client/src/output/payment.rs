@@ -2,7 +2,7 @@
 
 use crate::bodies::{PaymentAmountBody, PaymentSummaryBody, RefundedToBody, RequestBody};
 use crate::{Calendar, Shown};
-use raftbank_ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Operation, Outcome, RequestId, Step};
+use raftbank_ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Outcome, RequestId, Step};
 use raftbank_query::summary::RefundedTo;
 pub use raftbank_query::summary::{Progress, State, Summary, main_step};
 pub use raftbank_query::{listed_day, refund_balances};
@@ -60,12 +60,12 @@ pub fn retain_lines_of(id: &str, request: &RequestId, lines: &mut Vec<EntryLine<
 /// Sentences on what the amounts of these lines stand for, if their request was declined. The ledger then records neither
 /// how much was left of a hold or payment, nor how a refund would have been divided.
 pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static str> {
-    let is_unstated = |line: &&EntryLine<'_>| match &entry.request.operation {
-        Operation::Transaction(transaction) => matches!(
-            transaction.steps.get(line.step),
-            Some(Step::Post { amount: None, .. } | Step::Refund { amount: None, .. } | Step::Void { .. })
-        ),
-        single => matches!(single, Operation::Post { amount: None, .. } | Operation::Void { .. }),
+    let steps = entry.request.steps();
+    let is_unstated = |line: &&EntryLine<'_>| match steps.get(line.step) {
+        Some(Step::Post { amount: None, .. } | Step::Void { .. }) => true,
+        // A single verb without an amount refunds every leg in full.
+        Some(Step::Refund { amount: None, .. }) => entry.request.transaction().is_some(),
+        _ => false,
     };
     let line = if entry.outcome == Outcome::Committed { None } else { lines.iter().find(is_unstated) };
     let unstated = line.map(|line| match line.kind {

@@ -187,11 +187,9 @@ impl NodeClient {
     }
 }
 
-pub(crate) fn moved(MovementRow { height, index, time_ms, entry, hold }: MovementRow) -> Result<Moved, ApiError> {
-    let hold = hold.map(|(pending, memo)| Pending::decode(&pending).map(|pending| (pending, memo)));
+pub(crate) fn moved(MovementRow { height, index, time_ms, entry }: MovementRow) -> Result<Moved, ApiError> {
     let entry = Entry::decode(&entry).map_err(damaged)?;
-    let hold = hold.transpose().map_err(damaged)?;
-    Ok(Moved { height, index, time_ms, entry, hold, related: Vec::new() })
+    Ok(Moved { height, index, time_ms, entry, related: Vec::new() })
 }
 
 pub(crate) fn account_now(reply: BalanceReply) -> Result<AccountNow, ApiError> {

@@ -1,8 +1,8 @@
 //! A page of an account's history, in one round trip.
 
-use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, Query, When, codes};
+use raftbank_api::{ApiError, HistoryPageReply, HistoryQuery, NodeReply, Posting, Query, When, codes};
 use raftbank_ledger::{Account, Asset};
-use raftbank_query::{Posting, Report, wire};
+use raftbank_query::{Report, wire};
 
 use crate::transport::{answer, damaged};
 use crate::{NodeClient, Span, boxed};
@@ -46,10 +46,7 @@ impl NodeClient {
                 reply => reply?,
             };
             let HistoryPageReply { asset, rows: more, next } = answer!(reply, NodeReply::HistoryPage(page) => page)?;
-            postings.reserve(more.len());
-            for row in more {
-                postings.push(Posting::try_from(row).map_err(damaged)?);
-            }
+            postings.extend(more);
             if next.is_none() || postings.len() >= rows {
                 return Ok(HistoryPage { asset: wire::asset(&asset).map_err(damaged)?, postings, next });
             }

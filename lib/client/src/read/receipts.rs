@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use raftbank_api::{ApiError, Consistency, FailKind, UPGRADE_REQUIRED};
 use raftbank_ledger::{
-    Account, Block, Entry, LEVEL_MOVEMENTS, MovementLeaf, MovementPaths, MovementTree, Operation, Outcome, Pending,
-    RequestId,
+    Account, Block, Entry, LEVEL_MOVEMENTS, MovementLeaf, MovementPaths, MovementTree, Outcome, Pending, RequestId,
 };
 use raftbank_proofs::{AnyReceipt, Checkpoint, MovementReceipt, ProofError};
 
@@ -31,7 +30,7 @@ impl NodeClient {
         let entry = &found.entry;
         let operation = &entry.request.operation;
         let is_from_tree = match account {
-            None => matches!(operation, Operation::Post { .. }) && entry.has_movement_leaves(),
+            None => operation.single_capture().is_some() && entry.has_movement_leaves(),
             Some(_) if entry.has_movement_leaves() => true,
             Some(account) => {
                 let is_party = entry.lines(&[]).iter().any(|line| line.accounts().contains(&account));

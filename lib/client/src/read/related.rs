@@ -18,9 +18,8 @@ impl NodeClient {
     pub async fn resolved(&self, found: &Found) -> Result<Moved, ApiError> {
         let Header { height, time_ms, .. } = &found.block.header;
         let entry = found.entry.clone();
-        let hold = None;
         let related = Vec::new();
-        let mut row = Moved { height: *height, index: found.index, time_ms: *time_ms, entry, hold, related };
+        let mut row = Moved { height: *height, index: found.index, time_ms: *time_ms, entry, related };
         if !row.entry.related_holds().is_empty() {
             Box::pin(self.resolve_holds(std::slice::from_mut(&mut row))).await?;
         }

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::slice;
+use std::time::Duration;
 
 use raftbank_api::{ApiError, ErrorCause, FailKind};
 use raftbank_ledger::{
-    Account, Asset, Assets, Form, Leg, Money, Operation, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step,
-    Transaction,
+    Account, Asset, Assets, Form, Leg, Money, Original, Pending, RequestId, SOURCES_MAX, STEPS_MAX, Step, Transaction,
 };
 use raftbank_query::{Facts, Freshness};
 
 use super::doubts;
-use super::draft::{Built, Draft, Prepared, StepError};
+use super::draft::{Built, Draft, StepError};
 use crate::input::json::Amount;
 use crate::input::names::usage_error;
 use crate::input::steps::{NewStep, Sources, StepChoice};
@@ -54,11 +54,16 @@ impl Draft<'_> {
             let error = usage_error("bad_argument", format!("{count} steps; 1 to {STEPS_MAX} are allowed"));
             return Err(StepError { step: None, error });
         }
-        let prepared =
-            Prepared { transaction: Transaction::new(Vec::with_capacity(count), Vec::new()), holds: BTreeMap::new() };
         let form = self.form;
-        let built =
-            Built { prepared, is_remainder: self.is_remainder(), asset: None, form, refund: None, objection: None };
+        let built = Built {
+            transaction: Transaction::new(Vec::with_capacity(count), Vec::new()),
+            holds: BTreeMap::new(),
+            is_remainder: self.is_remainder(),
+            asset: None,
+            form,
+            refund: None,
+            objection: None,
+        };
         let mut builder = Builder {
             draft: self,
             facts,
@@ -71,7 +76,7 @@ impl Draft<'_> {
         };
         for (number, step) in self.steps.iter().enumerate() {
             match builder.step(step) {
-                Ok(step) => builder.built.prepared.transaction.steps.push(step),
+                Ok(step) => builder.built.transaction.steps.push(step),
                 Err(error) => {
                     // A transaction reports its first mistake, which may be the wrong asset of an earlier step.
                     if form == Form::Transaction
@@ -83,9 +88,9 @@ impl Draft<'_> {
                 }
             }
         }
-        builder.built.prepared.transaction.originals = builder.originals.into_values().cloned().collect();
+        builder.built.transaction.originals = builder.originals.into_values().cloned().collect();
         let mut built = builder.built;
-        let doubt = builder.doubt.or_else(|| doubts::of_steps(&built.prepared.transaction.steps, self.date, facts));
+        let doubt = builder.doubt.or_else(|| doubts::of_steps(&built.transaction.steps, self.date, facts));
         if doubt.is_some() && built.objection.is_none() && !self.is_recorded(facts)? {
             built.objection = doubt;
         }
@@ -107,22 +112,22 @@ impl Builder<'_> {
                 let leg = self.leg(from, to, amount, asset.as_deref(), memo)?;
                 if *force { Step::ForcedTransfer(leg) } else { Step::Transfer(leg) }
             }
-            NewStep::Hold { id, from, to, amount, asset, expires_in_s, memo, four_eyes } => {
+            NewStep::Hold { id, from, to, amount, asset, expires_in, memo, four_eyes } => {
                 let id = request_id(id)?;
                 let leg = self.leg(from, to, amount, asset.as_deref(), memo)?;
                 self.place_hold(&id, &leg);
-                Step::Hold { id, leg, timeout_ms: expires_in_s.saturating_mul(1_000), four_eyes: *four_eyes }
+                Step::Hold { id, leg, timeout_ms: millis(*expires_in), four_eyes: *four_eyes }
             }
             NewStep::Post { hold, amount, asset, memo, is_final } => {
                 let amount = self.stated(amount.as_ref());
                 self.capture(hold, amount, asset.as_deref(), memo, is_final.unwrap_or(true))?
             }
             NewStep::Void { hold } => self.void(hold)?,
-            NewStep::Adjust { hold, amount, asset, expires_in_s } => {
+            NewStep::Adjust { hold, amount, asset, expires_in } => {
                 let hold = request_id(hold)?;
                 let amount = self.stated(amount.as_ref());
                 let amount = self.amount_of_hold(&hold, amount, asset.as_deref())?;
-                Step::Adjust { hold, amount, timeout_ms: expires_in_s.map(|seconds| seconds.saturating_mul(1_000)) }
+                Step::Adjust { hold, amount, timeout_ms: expires_in.map(millis) }
             }
             NewStep::Reverse { request, step, amount, asset, memo, force } => {
                 let target = RefundTarget { payment: request_id(request)?, step: step.number() };
@@ -162,7 +167,7 @@ impl Builder<'_> {
     }
 
     fn note_doubt(&mut self, error: ApiError) {
-        let step = Some(self.built.prepared.transaction.steps.len());
+        let step = Some(self.built.transaction.steps.len());
         self.doubt.get_or_insert(StepError { step, error });
     }
 
@@ -193,7 +198,7 @@ impl Builder<'_> {
         Ok(Step::Void { hold })
     }
 
-    /// Builds a refund step. For a plain refund on its own, it also builds the equivalent single operation.
+    /// Builds a refund step. A plain refund on its own may fit the single verb.
     fn refund(
         &mut self,
         target: RefundTarget,
@@ -208,13 +213,10 @@ impl Builder<'_> {
         }
         let is_plain = step.is_none() && !force;
         if is_plain && self.draft.form == Form::Single {
-            self.built.refund = self.single_refund(&payment)?;
+            let id = self.draft.id.filter(|_| self.built.is_remainder);
+            self.built.refund = self.facts.single_refund(&payment, id)?;
         }
         let amount = self.amount_of_refund(&payment, step, amount, stated)?;
-        if let Some(Operation::Reverse { amount: single_amount, memo: single_memo, .. }) = &mut self.built.refund {
-            *single_amount = amount.or(*single_amount);
-            memo.clone_into(single_memo);
-        }
         Ok(Step::Refund { request: payment, step, amount, memo: memo.to_owned(), force })
     }
 
@@ -287,7 +289,7 @@ impl Builder<'_> {
     /// Records the current step's asset, and the first step whose `stated` asset is wrong.
     fn note_asset(&mut self, asset: Asset, stated: Option<&str>) {
         if let Err(error) = money::check_asset(stated, asset) {
-            let step = Some(self.built.prepared.transaction.steps.len());
+            let step = Some(self.built.transaction.steps.len());
             self.built.objection.get_or_insert(StepError { step, error });
         }
         self.built.asset = Some(asset);
@@ -368,7 +370,7 @@ impl Builder<'_> {
 
     /// Makes a new hold known to the later steps.
     fn place_hold(&mut self, id: &RequestId, leg: &Leg) {
-        if let Entry::Vacant(vacant) = self.built.prepared.holds.entry(id.clone()) {
+        if let Entry::Vacant(vacant) = self.built.holds.entry(id.clone()) {
             // Only the ledger can tell when the hold expires.
             vacant.insert(Pending::new(leg.from.clone(), leg.to.clone(), leg.amount, 0));
             self.placed.insert(id.clone(), leg.amount.asset);
@@ -401,16 +403,11 @@ impl Builder<'_> {
     }
 
     fn use_hold(&mut self, id: &RequestId) -> Option<Asset> {
-        let holds = &mut self.built.prepared.holds;
+        let holds = &mut self.built.holds;
         if !holds.contains_key(id) {
             holds.insert(id.clone(), self.facts.holds.get(id)?.clone());
         }
         Some(holds[id].amount.asset)
-    }
-
-    fn single_refund(&self, payment: &RequestId) -> Result<Option<Operation>, ApiError> {
-        let id = if self.built.is_remainder { self.draft.id } else { None };
-        self.facts.single_refund(payment, id)
     }
 
     /// Quotes a payment, and reads an amount in its asset.
@@ -448,4 +445,9 @@ impl Builder<'_> {
         };
         Err(usage_error("bad_amount", why).caused_by(ErrorCause::StepNeeded))
     }
+}
+
+/// A timeout that overflows is refused as too long, like any other.
+fn millis(timeout: Duration) -> u64 {
+    u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, Consistency, FactsQuery, HeldRow, NodeReply, Query};
-use raftbank_ledger::{Asset, Day, Form, Operation, Pending, RequestId, SOURCES_MAX, Transaction};
+use raftbank_ledger::{Asset, Day, Form, Operation, Pending, RequestId, SOURCES_MAX, SingleRefund, Transaction};
 use raftbank_query::{Facts, Freshness, STALE_FACTS};
 
 use crate::input::json::Amount;
@@ -32,28 +32,21 @@ pub struct Draft<'a> {
     pub needs_holds: bool,
 }
 
-/// A transaction that is ready to be sent.
-#[derive(Clone, Debug)]
-pub struct Prepared {
-    /// For [`Operation::Transaction`].
-    pub transaction: Transaction,
-    /// Every hold that a step creates, adjusts, posts, voids or refunds.
-    pub holds: BTreeMap<RequestId, Pending>,
-}
-
 /// The result of [`Draft::build`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Built {
     /// The steps, whatever the form. Rights and limits are checked on these.
-    pub prepared: Prepared,
+    pub transaction: Transaction,
+    /// Every hold that a step creates, adjusts, captures, voids or refunds.
+    pub holds: BTreeMap<RequestId, Pending>,
     /// For [`WriteOptions`](crate::WriteOptions).
     pub is_remainder: bool,
     /// The asset in which the last amount was read.
     pub asset: Option<Asset>,
     pub(super) form: Form,
-    /// The single verb of a refund, which its step alone does not determine.
-    pub(super) refund: Option<Operation>,
+    /// Set if the single verb can store its refund.
+    pub(super) refund: Option<SingleRefund>,
     /// A wrong asset or a probable mistake. It is reported last, so that a caller who may not make the write learns
     /// nothing from it.
     pub(super) objection: Option<StepError>,
@@ -72,13 +65,6 @@ impl From<StepError> for ApiError {
     fn from(StepError { step, error }: StepError) -> Self {
         let step = step.map(step_label).unwrap_or_default();
         Self { message: format!("{step}{}", error.message), ..error }
-    }
-}
-
-impl Prepared {
-    /// Its operation.
-    pub fn operation(&self) -> Operation {
-        Operation::Transaction(Box::new(self.transaction.clone()))
     }
 }
 
@@ -133,7 +119,7 @@ impl Built {
     /// `wrong_asset`, or the write is probably a mistake.
     pub fn into_operation(self) -> Result<Operation, StepError> {
         self.objection.map_or(Ok(()), Err)?;
-        Ok(self.refund.unwrap_or_else(|| self.prepared.transaction.into_operation(self.form)))
+        Ok(self.transaction.into_operation(self.form, self.refund))
     }
 }
 
@@ -157,10 +143,9 @@ impl NodeClient {
         draft.build(&facts)
     }
 
-    /// [`NodeClient::build`] for a transaction.
-    pub async fn transaction(&self, steps: &[NewStep]) -> Result<Prepared, StepError> {
-        let Built { prepared, objection, .. } = self.build(Draft::new(steps, Form::Transaction)).await?;
-        objection.map_or(Ok(prepared), Err)
+    /// Builds the operation of a transaction.
+    pub async fn transaction(&self, steps: &[NewStep]) -> Result<Operation, StepError> {
+        self.build(Draft::new(steps, Form::Transaction)).await?.into_operation()
     }
 
     /// Reads what the steps of a write refer to.

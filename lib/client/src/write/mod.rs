@@ -4,7 +4,6 @@
 mod builder;
 mod doubts;
 mod draft;
-mod dry_run;
 mod pipeline;
 mod refund;
 mod refusal;
@@ -12,8 +11,7 @@ mod report;
 mod send;
 
 pub use self::doubts::far_date;
-pub use self::draft::{Built, Draft, Prepared, StepError};
-pub use self::dry_run::DryRun;
+pub use self::draft::{Built, Draft, StepError};
 pub use self::pipeline::WriteOptions;
 pub use self::refusal::Culprit;
-pub use self::report::{Execution, WriteReport};
+pub use self::report::WriteReport;

@@ -12,7 +12,7 @@
 use raftbank_api::{ApiError, FailKind, NodeReply, Write, codes};
 use raftbank_ledger::{Operation, Request, Step};
 
-use super::report::{Execution, WriteReport};
+use super::report::WriteReport;
 use super::{doubts, send};
 use crate::transport::answer;
 use crate::{NodeClient, boxed};
@@ -32,17 +32,9 @@ impl NodeClient {
     /// Executes a write at most once per id, or dry-runs it. A refusal by the ledger is a report, not an error.
     ///
     /// # Errors
-    /// The write has no outcome; see the [crate documentation](crate).
+    /// The write has no outcome; see the [crate documentation](crate). A success is complete: if what moved cannot be
+    /// read, the error is `outcome_unknown`, and a retry returns it.
     pub async fn execute(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
-        Ok(self.execute_with_effects(request, options).await?.report)
-    }
-
-    /// [`NodeClient::execute`], with what moved. A success is complete: if the amounts cannot be had, the error is
-    /// `outcome_unknown`, and a retry returns them.
-    ///
-    /// # Errors
-    /// As [`NodeClient::execute`].
-    pub async fn execute_with_effects(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
         if matches!(request.operation, Operation::Annotate { .. }) {
             // Boxed, so that the rare paths do not enlarge the future of every payment.
             Box::pin(self.check_annotation(request)).await?;
@@ -58,16 +50,25 @@ impl NodeClient {
         }
     }
 
+    /// The outcome that a write would have after everything that was acknowledged before this call. Nothing is recorded,
+    /// so its id stays free, and another write may commit before the real one.
+    ///
+    /// # Errors
+    /// As [`NodeClient::execute`].
+    pub async fn dry_run(&self, request: &Request) -> Result<WriteReport, ApiError> {
+        self.exchange(request, WriteOptions { is_dry_run: true, ..WriteOptions::default() }).await
+    }
+
     #[boxed(Sync)]
-    pub(super) async fn exchange(&self, request: &Request, options: WriteOptions) -> Result<Execution, ApiError> {
+    pub(super) async fn exchange(&self, request: &Request, options: WriteOptions) -> Result<WriteReport, ApiError> {
         let WriteOptions { is_dry_run, is_remainder, has_generated_id } = options;
         let dry_run = is_dry_run.then_some(self.consistency);
         let write = Write { with_details: true, is_remainder, dry_run, ..Write::one(send::encode(request)) };
         let mut reply = answer!(self.ask(write).await?, NodeReply::Executed(reply) => reply)?;
         // Nobody else knows a generated id, so its first execution was an earlier attempt of this very call.
         reply.written.duplicate &= !has_generated_id;
-        let execution = Execution::decode(request, *reply, is_dry_run);
-        execution.map_err(|error| if is_dry_run { error } else { unreadable(request, &error) })
+        let report = WriteReport::decode(request, *reply, is_dry_run);
+        report.map_err(|error| if is_dry_run { error } else { unreadable(request, &error) })
     }
 
     /// Two attempts to refund the remainder differ if another refund commits between them. This repeats the recorded
@@ -78,7 +79,7 @@ impl NodeClient {
         request: &Request,
         options: WriteOptions,
         reused: ApiError,
-    ) -> Result<Execution, ApiError> {
+    ) -> Result<WriteReport, ApiError> {
         let steps = request.steps();
         let [Step::Refund { request: payment, step: None, memo, force: false, .. }] = &steps[..] else {
             return Err(reused);

@@ -9,20 +9,9 @@ use crate::AccountAfter;
 use crate::read::accounts::after;
 use crate::transport::{damaged, unexpected};
 
-/// The result of [`NodeClient::execute_with_effects`](crate::NodeClient::execute_with_effects).
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Execution {
-    /// The outcome, with balances, culprit and warnings.
-    pub report: WriteReport,
-    /// What its draws, captures, adjustments, voids and refunds did. `None` if it has no such step, or was refused.
-    pub effects: Option<Vec<Effect>>,
-    /// A remark for people on a refusal. It can name the funds of any account that is involved.
-    pub detail: Option<String>,
-}
-
 /// Everything that a caller reports about a write that has an outcome.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct WriteReport {
     /// The request id.
     pub id: RequestId,
@@ -40,9 +29,13 @@ pub struct WriteReport {
     pub funds: Option<AccountAfter>,
     /// Remarks on a request that commits, such as that it changes nothing.
     pub warnings: Vec<String>,
+    /// What its draws, captures, adjustments, voids and refunds did. `None` if it has no such step, or was refused.
+    pub effects: Option<Vec<Effect>>,
+    /// A remark for people on a refusal. It can name the funds of any account that is involved.
+    pub detail: Option<String>,
 }
 
-impl Execution {
+impl WriteReport {
     pub(super) fn decode(request: &Request, reply: ExecutedReply, is_dry_run: bool) -> Result<Self, ApiError> {
         let ExecutedReply { written, balances, entry, holds, cause, detail, warnings, .. } = reply;
         let is_committed = written.outcome == WriteOutcome::Committed;
@@ -59,12 +52,9 @@ impl Execution {
         let id = request.id.clone();
         let balances = after(balances)?;
         let (culprit, funds) = refusal::decode(cause);
-        let report = WriteReport { id, written, is_dry_run, entry, balances, culprit, funds, warnings };
-        Ok(Self { report, effects, detail })
+        Ok(Self { id, written, is_dry_run, entry, balances, culprit, funds, warnings, effects, detail })
     }
-}
 
-impl WriteReport {
     /// Whether the request committed, or would.
     pub fn is_committed(&self) -> bool {
         self.written.outcome == WriteOutcome::Committed

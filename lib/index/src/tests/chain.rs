@@ -1,7 +1,7 @@
 //! A chain with its index, and a client that queries it.
 
 use raftbank_api::{FactsQuery, Listing, Query};
-use raftbank_ledger::{Operation, Step, Transaction};
+use raftbank_ledger::{Step, Transaction};
 use raftbank_query::{Facts, Freshness, Gathering};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -211,16 +211,13 @@ impl IndexedChain {
         facts.freshness = Freshness::Current;
         facts.add(*reply).unwrap();
         let [payment, name] = [payment, name].map(|text| raftbank_ledger::RequestId::parse(text).unwrap());
-        let operation = match facts.single_refund(&payment, Some(&name)).map_err(|error| error.code)? {
-            Some(single) => single,
-            None => {
-                facts.refundable_assets(&payment, None).map_err(|error| error.code)?;
-                let originals = Vec::from_iter(facts.original(&payment).cloned());
-                let step =
-                    Step::Refund { request: payment, step: None, amount: None, memo: String::new(), force: false };
-                Operation::Transaction(Box::new(Transaction::new(vec![step], originals)))
-            }
-        };
+        let single = facts.single_refund(&payment, Some(&name)).map_err(|error| error.code)?;
+        if single.is_none() {
+            facts.refundable_assets(&payment, None).map_err(|error| error.code)?;
+        }
+        let originals = Vec::from_iter(facts.original(&payment).cloned());
+        let step = Step::Refund { request: payment, step: None, amount: None, memo: String::new(), force: false };
+        let operation = Transaction::new(vec![step], originals).into_operation(raftbank_ledger::Form::Single, single);
         Ok((Request::new(name, operation).unwrap(), facts))
     }
 

@@ -15,6 +15,8 @@ use crate::View;
 /// A request with all that a query selects by.
 pub struct Booked {
     pub moved: Moved,
+    /// The first hold that it ends, with the amount that a single verb found.
+    pub ended: Option<RelatedHold>,
     day: Day,
     named: Vec<Account>,
     changes: BTreeMap<Account, Balance>,
@@ -39,14 +41,7 @@ impl Booked {
     }
 
     fn row(&self) -> MovementRow {
-        let Moved { height, index, time_ms, entry, hold, .. } = self.moved.clone();
-        MovementRow {
-            height,
-            index,
-            time_ms,
-            entry: entry.encode(),
-            hold: hold.map(|(hold, memo)| (hold.encode(), memo)),
-        }
+        MovementRow::from(&self.moved)
     }
 }
 
@@ -108,7 +103,7 @@ impl<'a> Model<'a> {
                 }
                 let mut hold: Option<(Pending, String)> = ended.as_ref().and_then(|id| holds.get(id).cloned());
                 if let Some(((hold, _), id)) =
-                    hold.as_mut().zip(ended).filter(|_| is_committed && request.transaction().is_none())
+                    hold.as_mut().zip(ended.clone()).filter(|_| is_committed && request.transaction().is_none())
                 {
                     hold.amount.amount = Amount::new(still_held[&id]).unwrap();
                 }
@@ -121,14 +116,17 @@ impl<'a> Model<'a> {
                         *changes.entry(account.clone()).or_default() += change;
                     });
                 }
-                let mut moved = Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() };
+                let ended =
+                    ended.zip(hold).map(|(id, (hold, memo))| RelatedHold { memo, ..RelatedHold::new(id, hold) });
+                let related = Vec::from_iter(ended.clone());
+                let mut moved = Moved { height, index, time_ms, entry: entry.clone(), related };
                 if !is_committed && request.transaction().is_some() {
                     let placed = |id: &RequestId| Some(RelatedHold::new(id.clone(), holds.get(id)?.0.clone()));
                     moved.related = entry.related_holds().into_iter().filter_map(placed).collect();
                     named.extend(moved.lines().iter().flat_map(|line| line.accounts()).cloned());
                     named.extend(entry.refused_refund_parties().map(|(_, account)| account.clone()));
                 }
-                requests.push(Booked { moved, day: request.date.unwrap_or(Day::of(time_ms)), named, changes });
+                requests.push(Booked { moved, ended, day: request.date.unwrap_or(Day::of(time_ms)), named, changes });
             }
         }
         Self { states, requests, offset_s: 0 }

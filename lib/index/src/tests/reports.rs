@@ -96,10 +96,6 @@ fn ids(rows: &[MovementRow]) -> Vec<String> {
     rows.iter().map(|row| Entry::decode(&row.entry).expect("canonical").request.id.to_string()).collect()
 }
 
-fn pending(row: &MovementRow) -> Option<(Pending, &str)> {
-    row.hold.as_ref().map(|(pending, memo)| (Pending::decode(pending).expect("canonical"), memo.as_str()))
-}
-
 fn accounts_at(chain: &IndexedChain, account: Option<&str>, at: When) -> Vec<(String, AccountState)> {
     let (mut replies, _) =
         chain.ask(&Query::from(Listing::Accounts { at: Some(at), only: account.map(str::to_owned) }));
@@ -137,7 +133,14 @@ fn backdated_payment_belongs_to_its_value_date() {
 fn capture_or_void_carries_its_hold_from_an_earlier_span() {
     let chain = sample_chain();
     for name in ["alice", "bob"] {
-        let rows = ask(&chain, &query(Some(name), Some(When::Height(3)), None));
+        let query = query(Some(name), Some(When::Height(3)), None);
+        let rows = ask(&chain, &query);
+        let related = |reply| if let NodeReply::RelatedHolds { rows } = reply { rows } else { Vec::new() };
+        let related: Vec<_> = chain.ask(&query).0.into_iter().flat_map(related).collect();
+        let pending = |row: &MovementRow| {
+            let hold = related.iter().find(|hold| (hold.height, hold.index) == (row.height, row.index))?;
+            Some((Pending::decode(&hold.pending).expect("canonical"), hold.memo.as_str()))
+        };
         let holds: Vec<_> =
             ids(&rows).into_iter().zip(&rows).filter_map(|(id, row)| Some((id, pending(row)?))).collect();
         let found: Vec<_> = holds.iter().map(|(id, (pending, memo))| (id.as_str(), pending.amount, *memo)).collect();

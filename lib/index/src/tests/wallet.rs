@@ -3,10 +3,9 @@
 use raftbank_api::FactsQuery;
 use std::cell::Cell;
 
-use raftbank_api::PostingRow;
+use raftbank_api::Posting;
 use raftbank_ledger::{
-    AccountState, Asset, Decision, Genesis, Leg, LineKind, Metadata, Operation, Original, Outcome, Request, Step,
-    Transaction,
+    AccountState, Asset, Decision, Genesis, Leg, Metadata, Operation, Original, Outcome, Request, Step, Transaction,
 };
 use raftbank_query::{ACCOUNT_PAIRS_MAX, Position};
 
@@ -87,16 +86,16 @@ fn chains(requests: &[Request]) -> [IndexedChain; 3] {
 
 /// An account's history from request `first` on: id, kind, amount, and whatever else a row has.
 fn history(chain: &IndexedChain, name: &str, first: &str) -> Vec<String> {
-    let describe = |row: PostingRow| {
-        let mut words = vec![row.request.id];
-        words.extend(row.kind.map(|kind| format!("{:?}", LineKind::ALL[usize::from(kind)])));
-        words.extend(row.amount.map(|(units, _)| units.to_string()));
+    let describe = |row: Posting| {
+        let mut words = vec![row.id.to_string()];
+        words.extend(row.kind.map(|kind| format!("{kind:?}")));
+        words.extend(row.amount.map(|money| money.amount.get().to_string()));
         words.extend(row.is_forced.then(|| "forced".to_owned()));
         words.extend(row.metadata.iter().map(|(key, value)| format!("{key}={value}")));
-        words.extend(row.refunded.map(|(units, by)| format!("({units} back, {by})")));
+        words.extend(row.returned.map(|(units, by)| format!("({units} back, {by})")));
         words.join(" ")
     };
-    history_rows(&chain.view(), name).into_iter().skip_while(|row| row.request.id != first).map(describe).collect()
+    history_rows(&chain.view(), name).into_iter().skip_while(|row| row.id.as_str() != first).map(describe).collect()
 }
 
 /// Refunds what is left of a payment, and returns the amount. A retry must be a duplicate.
@@ -191,7 +190,7 @@ fn draw_has_a_posting_for_each_source_that_it_used_or_could_not_use() {
             ["usage Draw 20 (20 back, back)", "back Refund 20", "declined Draw 9999", "sweep Draw 500", "again Draw"];
         assert_eq!(history(&chain, "alice", "usage"), alice);
         assert_eq!(history(&chain, "shop", "usage")[..2], [promo[0], alice[0]]);
-        assert_eq!(newest_rows(&chain.view(), "shop", 4)[0].request.id, "declined");
+        assert_eq!(newest_rows(&chain.view(), "shop", 4)[0].id.as_str(), "declined");
         assert_eq!(chain.remainder("again", "r").unwrap_err(), "not_reversible");
         assert_eq!(["usage", "sweep"].map(|payment| refund_rest(&mut chain, payment)), [7, 503]);
     }

@@ -3,6 +3,7 @@
 //! An amount is an integer in minor units, written with its asset's decimals: `12.50`. A ledger either has assets from
 //! its genesis file on, or uses whole units ([`Asset::NONE`]) permanently.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 use super::account_state::OVERDRAFT_UNLIMITED;
@@ -19,11 +20,26 @@ pub const ASSETS_KEY: &[u8] = b"raftbank/assets";
 const UNLIMITED: &str = "unlimited";
 
 /// A currency or other unit: a code such as `EUR`, and a number of decimals. Neither ever changes.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "(String, u8)", into = "(String, u8)")]
 pub struct Asset {
     /// Padded with zeros.
     code: [u8; Self::CODE_BYTES_MAX],
     decimals: u8,
+}
+
+impl From<Asset> for (String, u8) {
+    fn from(asset: Asset) -> Self {
+        (asset.code().into(), asset.decimals)
+    }
+}
+
+impl TryFrom<(String, u8)> for Asset {
+    type Error = AssetError;
+
+    fn try_from((code, decimals): (String, u8)) -> Result<Self, AssetError> {
+        if code.is_empty() { Ok(Self::NONE) } else { Self::new(&code, decimals) }
+    }
 }
 
 /// The reason why an asset is invalid.
@@ -177,7 +193,7 @@ impl fmt::Debug for Asset {
 }
 
 /// An amount of an asset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Money {
     /// The amount in minor units.
     pub amount: Amount,

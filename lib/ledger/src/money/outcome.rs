@@ -1,11 +1,12 @@
 //! Outcomes of requests, and their canonical bytes (`docs/reference/formats.md`).
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 use crate::bytes::DecodeError;
 
 /// The result of a request that is in the chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// The request took effect.
     Committed,
@@ -24,7 +25,7 @@ pub enum Outcome {
 ///   as a transfer of the difference.
 /// - `ExceedsLimit` follows the other checks of a transaction's step, and precedes those of a single post.
 /// - Membership change: `KeyInUse`, `UnknownMember`, `VotesAlready`, `ChangeUnderWay`, `LastVoter`, `TooManyMembers`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Refusal {
     /// The amount exceeds the payer's available funds.
     InsufficientFunds,

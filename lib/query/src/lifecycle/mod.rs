@@ -43,11 +43,12 @@ fn send_lists(
     patterns: &Patterns<'_>,
     sink: &impl Sink,
 ) -> Result<(), Error> {
-    let mut rows = Rows::new(source, sink);
+    let mut rows = Rows::new(sink);
     if let Some((hold, _)) = &state.hold {
         // One more shows whether any are left out.
         for position in source.hold_steps(hold, Position::new(source.head() + 1, 0), HOLD_CHANGES_MAX + 1)? {
-            rows.push_at(position)?;
+            let (time_ms, entry) = source.entry(position)?;
+            rows.push(position, time_ms, &entry)?;
         }
     }
     rows.flush()?;
@@ -73,14 +74,8 @@ fn refunds(
     for (id, _) in list.sources() {
         source.refunds(id, &mut |position| {
             let (time_ms, entry) = source.entry(position)?;
-            let refund = Moved {
-                height: position.height(),
-                index: position.index(),
-                time_ms,
-                entry,
-                hold: None,
-                related: Vec::new(),
-            };
+            let refund =
+                Moved { height: position.height(), index: position.index(), time_ms, entry, related: Vec::new() };
             list.add(&refund);
             if !concerns(&refund, patterns) {
                 foreign.insert(position);

@@ -53,7 +53,7 @@ pub fn answer(
     others.retain(|position| seen.insert(*position));
     positions.extend(others.iter().take(OTHERS_MAX));
 
-    let mut rows = Rows::new(source, sink);
+    let mut rows = Rows::new(sink);
     for position in positions {
         let mut row = Moved::read(source, position)?;
         let is_own = position == state.position;

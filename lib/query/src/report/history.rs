@@ -1,6 +1,6 @@
 //! A page of an account's history in either direction. Unlike a statement, it has no figures and reads only its rows.
 
-use raftbank_api::{HistoryPageReply, HistoryQuery, PostingRow};
+use raftbank_api::{HistoryPageReply, HistoryQuery};
 use raftbank_ledger::{Account, Asset};
 
 use super::budget::{Budget, metadata_bytes};
@@ -57,7 +57,7 @@ pub fn history_page(
         }
         for posting in postings.drain(..) {
             budget.add_row(posting.memo.len() + metadata_bytes(&posting.metadata));
-            page.rows.push(PostingRow::from(posting));
+            page.rows.push(posting);
         }
         balance = if is_reverse { before } else { after };
         last = Some((moved.height, moved.index));

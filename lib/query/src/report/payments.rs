@@ -1,6 +1,6 @@
 //! A page of the payments that match a search, for `find` and the journals.
 
-use raftbank_api::{MovementRow, PaymentRow, PaymentsPage, ReportPart, ReportRows, SearchQuery};
+use raftbank_api::{MovementRow, Payment, PaymentsPage, ReportPart, ReportRows, SearchQuery};
 use raftbank_ledger::{Account, EntryLine, Money};
 
 use super::Page;
@@ -12,7 +12,7 @@ use crate::payment::payments_where;
 use crate::search::check_size;
 use crate::span::Bounds;
 use crate::words::Words;
-use crate::{Error, Moved, Payment, Position, Search, Sink, Source, line_has_metadata, matches_search};
+use crate::{Error, Moved, Position, Search, Sink, Source, line_has_metadata, matches_search};
 
 /// A metadata pair with more requests than this counts as common.
 const RARE_PAIR_MAX: usize = 10_000;
@@ -141,7 +141,7 @@ pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &im
             for part in &payment.parts {
                 budget.add_row(part.memo.len() + std::mem::take(&mut shared_bytes));
             }
-            rows.push(PaymentRow::from(payment));
+            rows.push(payment);
         }
         Ok(true)
     })?;

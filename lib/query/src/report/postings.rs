@@ -1,6 +1,6 @@
 //! A page of an account's postings, with running balances and refund totals.
 
-use raftbank_api::{PostingFilter, PostingRow, PostingsPage, ReportPart, ReportRows};
+use raftbank_api::{Posting, PostingFilter, PostingsPage, ReportPart, ReportRows};
 use raftbank_ledger::{Account, Balance};
 
 use super::budget::{Budget, metadata_bytes};
@@ -9,7 +9,7 @@ use super::walk::{Candidates, Lookahead, SortKey, Walk};
 use super::{Page, refunded};
 use crate::day::block_day;
 use crate::span::Bounds;
-use crate::{Error, Mention, Moved, Posting, Sink, Source, add_up, post};
+use crate::{Error, Mention, Moved, Sink, Source, add_up, post};
 
 /// The postings that a statement or history consists of.
 pub struct Scope<'a, S> {
@@ -128,7 +128,7 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
                 return Ok(false);
             }
             budget.add_row(posting.memo.len() + metadata_bytes(&posting.metadata));
-            rows.push(PostingRow::from(posting));
+            rows.push(posting);
         }
         balance = after;
         Ok(true)

@@ -3,9 +3,8 @@
 use raftbank_ledger::{Account, Balance, RelatedHold};
 
 use super::groups::Groups;
-use crate::related::ended_hold;
 use crate::sink::check_connected;
-use crate::{Error, Position, Sink, Source};
+use crate::{Error, Position, Sink, Source, related_holds};
 
 /// The payments that are collected before their entries are read, in chain order: 16 MiB.
 const PENDING_MAX: usize = 1 << 20;
@@ -37,7 +36,7 @@ impl<'a, S: Source, K: Sink> Counterparts<'a, S, K> {
             let (_, entry) = self.source.entry(position)?;
             // Only a single capture takes its accounts from its hold.
             let hold = match entry.request.operation.ended_hold_of_single_verb() {
-                Some(_) => ended_hold(self.source, &entry, position)?,
+                Some(_) => related_holds(self.source, &entry, position)?.pop(),
                 None => None,
             };
             let is_counted = |account: &Account| {

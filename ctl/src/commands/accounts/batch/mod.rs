@@ -8,11 +8,12 @@ mod rerun;
 mod send;
 mod tally;
 
+use raftbank_ledger::Leg;
 use std::path::Path;
 
 use raftbank_client::request;
 use raftbank_client::words::counted;
-use raftbank_ledger::{Metadata, Money, Operation, Request};
+use raftbank_ledger::{Metadata, Money, Request};
 
 use self::preview::preview;
 use self::send::send;
@@ -76,5 +77,5 @@ pub async fn run(
 /// Builds a row's request.
 fn transfer(Row { id, from, to, memo, date, .. }: Row, amount: Money, metadata: &Metadata) -> Result<Request, Failure> {
     let id = id.expect("the schema has ids");
-    Ok(Request { metadata: metadata.clone(), ..request(id, date, Operation::Transfer { from, to, amount, memo })? })
+    Ok(Request { metadata: metadata.clone(), ..request(id, date, Leg { from, to, amount, memo }.into())? })
 }

@@ -5,7 +5,7 @@
 
 use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
-use raftbank_ledger::{Entry, Metadata, Operation, Outcome, Request};
+use raftbank_ledger::{Entry, Leg, Metadata, Outcome, Request, Step};
 
 use super::{lookups, transfer};
 use crate::failure::Failure;
@@ -105,9 +105,9 @@ impl<'a> Claims<'a> {
         };
         let id = &entry.request.id;
         let prefix = self.prefix;
-        let what = match &entry.request.operation {
-            Operation::Transfer { from, to, amount, .. } => format!("{from} -> {to} {amount}"),
-            other => crate::output::describe::verb(other.verb()).to_owned(),
+        let what = match &entry.request.steps()[..] {
+            [Step::Transfer(Leg { from, to, amount, .. })] => format!("{from} -> {to} {amount}"),
+            _ => crate::output::describe::verb(entry.request.verb()).to_owned(),
         };
         let outcome = if was_paid { "committed" } else { "refused" };
         let message = format!("{id} was {outcome} in an earlier run ({what}), and {now}");

@@ -121,8 +121,8 @@ impl Requests {
 /// A capture can be refunded by its own id or by its hold's, so such a refund has both as targets.
 fn targets_of(entry: &Entry, action: Action) -> BTreeSet<&RequestId> {
     // Without its hold, a single capture has no line.
-    if let (Action::Capture, Operation::Post { pending, .. }) = (action, &entry.request.operation) {
-        return BTreeSet::from([pending]);
+    if let (Action::Capture, Some(hold)) = (action, entry.request.operation.single_capture()) {
+        return BTreeSet::from([hold]);
     }
     let kinds: &[LineKind] = match action {
         Action::Capture => &[LineKind::Capture, LineKind::PartialCapture],

@@ -1,5 +1,6 @@
 //! Lists the requests that took effect on only one side of a fork.
 
+use raftbank_ledger::Request;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -102,7 +103,7 @@ fn row_text(
         block.header.height,
         when::local(block.header.time_ms),
         describe::verb(request.verb()),
-        arguments(&request.operation, books),
+        arguments(&request, books),
         request.id
     );
     if conflicts.is_id_used {
@@ -126,10 +127,11 @@ fn row_text(
 }
 
 /// The retired side answers no lookup, so a row must have all that is needed to repeat it.
-fn arguments(operation: &Operation, books: &Books) -> String {
-    let about = describe::about(operation).join("; ");
+fn arguments(request: &Request, books: &Books) -> String {
+    let about = describe::about(request).join("; ");
+    let operation = &request.operation;
     match operation {
-        Operation::Post { .. } => format!("{about}; {}", money_moved(operation, books)),
+        _ if operation.single_capture().is_some() => format!("{about}; {}", money_moved(operation, books)),
         Operation::Put { key, value } if key.starts_with(REVOKED_PREFIX.as_bytes()) => {
             format!("revokes a secret of the token {:?}", String::from_utf8_lossy(value))
         }

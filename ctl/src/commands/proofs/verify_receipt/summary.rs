@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::words::listed;
 use raftbank_ledger::{
-    Account, AccountState, Asset, Attestation, Balance, Day, Entry, LineKind, MovementRecord, Operation, Outcome,
+    Account, AccountState, Asset, Attestation, Balance, Day, Entry, LineKind, MovementRecord, Operation, Outcome, Step,
 };
 
 use super::facts::{ONLY_HELD, is_local_date, reason};
@@ -18,7 +18,7 @@ const MONTHS: &str = "January February March April May June July August Septembe
 /// The sentence for a request with these proven movements, in a block of this time.
 pub fn of_entry(Entry { request, outcome }: &Entry, movements: &[MovementRecord], time_ms: u64) -> String {
     let id = &request.id;
-    let when = when_of(time_ms, request.date, matches!(request.operation, Operation::Post { .. }));
+    let when = when_of(time_ms, request.date, request.operation.single_capture().is_some());
     if *outcome != Outcome::Committed {
         return format!("No money moved: request {id} was refused {} ({})", at_minute(time_ms), reason(*outcome));
     }
@@ -26,12 +26,6 @@ pub fn of_entry(Entry { request, outcome }: &Entry, movements: &[MovementRecord]
         return of_movements(movements, None, time_ms, request.date);
     }
     let event = match &request.operation {
-        Operation::Post { pending, amount: Some(amount), .. } => {
-            return format!("{amount} of hold {pending} captured {when}: no accounts are proven");
-        }
-        Operation::Post { pending, amount: None, .. } => {
-            return format!("Hold {pending} captured {when}: no amount is proven, and no accounts");
-        }
         Operation::Attest(attestation) => return of_attestation(attestation, &when),
         Operation::Open { account, .. } => format!("Account {account} opened"),
         Operation::Close { account } => format!("Account {account} closed"),
@@ -46,15 +40,17 @@ pub fn of_entry(Entry { request, outcome }: &Entry, movements: &[MovementRecord]
         Operation::ReopenPeriod { from } => format!("Books reopened from {from}"),
         Operation::Put { .. } => "A value stored".to_owned(),
         Operation::Member(_) => "A membership change recorded".to_owned(),
-        Operation::Void { pending } => format!("Hold {pending} released"),
-        // Of these, only a transaction can commit without a movement.
-        Operation::Transaction(_)
-        | Operation::Transfer { .. }
-        | Operation::Credit { .. }
-        | Operation::Debit { .. }
-        | Operation::Linked { .. }
-        | Operation::Pending { .. }
-        | Operation::Reverse { .. } => format!("Request {id} moved no money"),
+        Operation::Transaction(_) => format!("Request {id} moved no money"),
+        _ => match &request.steps()[..] {
+            [Step::Post { hold, amount: Some(amount), .. }] => {
+                return format!("{amount} of hold {hold} captured {when}: no accounts are proven");
+            }
+            [Step::Post { hold, amount: None, .. }] => {
+                return format!("Hold {hold} captured {when}: no amount is proven, and no accounts");
+            }
+            [Step::Void { hold }] => format!("Hold {hold} released"),
+            _ => format!("Request {id} moved no money"),
+        },
     };
     format!("{event} {when}: not a payment")
 }

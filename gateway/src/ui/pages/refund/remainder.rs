@@ -1,7 +1,7 @@
 //! What is left to refund of a payment, as far as the visitor may see it.
 
 use raftbank_client::RefundablePart;
-use raftbank_client::ledger::{Account, Asset, Balance, Entry, LineKind, Operation, Outcome, RequestId};
+use raftbank_client::ledger::{Account, Asset, Balance, Entry, LineKind, Outcome, RequestId};
 
 use crate::rights::Rights;
 
@@ -36,7 +36,7 @@ pub struct RefundableStep {
 
 /// A void or a declined capture is looked up with the movements of its hold, which are not its own to refund.
 pub fn own_parts<'a>(entry: &Entry, refundable: &'a [RefundablePart]) -> &'a [RefundablePart] {
-    let is_void = matches!(entry.request.operation, Operation::Void { .. });
+    let is_void = entry.request.operation.single_kind() == Some(LineKind::Void);
     if is_void || entry.outcome != Outcome::Committed { &[] } else { refundable }
 }
 

@@ -1,7 +1,7 @@
 //! The review step of a form, which shows the result of a dry run.
 
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Entry, Operation, Outcome, RelatedHold};
+use raftbank_client::ledger::{Account, Entry, Outcome, RelatedHold, Step};
 use raftbank_client::{AccountAfter, WriteReport};
 
 use super::{Action, Input, REVIEWED, SEEN};
@@ -82,7 +82,7 @@ impl Review {
                 } }
                 (effect)
                 dl {
-                    @if let Operation::Pending { timeout_ms, four_eyes, .. } = &entry.request.operation {
+                    @if let [Step::Hold { timeout_ms, four_eyes, .. }] = &entry.request.steps()[..] {
                         dt { "Type" }
                         dd { @if *four_eyes { "Hold that a second person must approve" } @else { "Hold" } }
                         dt { "Expires in" } dd { (count(timeout_ms / 86_400_000, "day")) }

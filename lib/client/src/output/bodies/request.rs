@@ -1,6 +1,6 @@
 //! A request with what has become of it: its refunds and its hold.
 
-use raftbank_ledger::{Balance, Leg, Operation, RequestId};
+use raftbank_ledger::{Balance, RequestId, Step, Verb};
 
 use super::EntryBody;
 use crate::{Hold, HoldChange, RefundablePart, Returned, Shown};
@@ -166,9 +166,10 @@ impl From<&Shown> for RequestBody {
         let header = &found.block.header;
         let mut entry = EntryBody::from(&found.entry);
         entry.operation.date = Some(found.date().to_string());
-        let number = |amount: &String| match &found.entry.request.operation {
-            Operation::Linked { legs } if amount == "all" => total(legs),
-            _ => Some(amount.clone()).filter(|amount| amount != "all" && amount != "part"),
+        let number = |amount: &String| match amount.as_str() {
+            "all" if found.entry.request.operation.kind() == Verb::Linked => total(&found.entry.request.steps()),
+            "all" | "part" => None,
+            _ => Some(amount.clone()),
         };
         let has_parts = hold.is_none() && found.entry.request.operation.has_steps();
         let part = |(id, amount): &(String, String)| ReversalBody {
@@ -204,7 +205,8 @@ impl From<&RefundablePart> for RefundableBody {
 }
 
 /// The sum of legs that share one asset.
-fn total(legs: &[Leg]) -> Option<String> {
+fn total(steps: &[Step]) -> Option<String> {
+    let legs: Vec<_> = steps.iter().filter_map(Step::leg).collect();
     let asset = legs.first()?.amount.asset;
     let units = legs.iter().map(|leg| (leg.amount.asset == asset).then(|| Balance::from(leg.amount)));
     Some(asset.show(units.sum::<Option<Balance>>()?))

@@ -6,7 +6,7 @@ use raftbank_api::Written;
 use raftbank_ledger::{Effect, Entry, Step};
 
 use super::{EffectBody, TotalBody};
-use crate::{AccountAfter, DryRun, Execution};
+use crate::{AccountAfter, WriteReport};
 
 bodies! {
     /// A committed write.
@@ -76,30 +76,16 @@ impl WrittenBody {
         let effects = if entry.request.operation.has_effects() { entry.effects(&BTreeMap::new()) } else { None };
         Self { effects: effects.map(|effects| effect_bodies(entry, &effects)), ..self }
     }
-
-    /// Builds the body of a dry run that would commit.
-    pub fn of_dry_run(run: &DryRun) -> Self {
-        let body = Self::new(run.entry.request.id.as_str(), &run.written, &run.balances).with_effects(&run.entry);
-        Self { dry_run: Some(true), ..body }
-    }
 }
 
-impl From<&crate::WriteReport> for WrittenBody {
+impl From<&WriteReport> for WrittenBody {
     /// For a write that commits.
-    fn from(report: &crate::WriteReport) -> Self {
+    fn from(report: &WriteReport) -> Self {
         let body = Self::new(report.id.as_str(), &report.written, &report.balances);
         let body = if let Some(entry) = &report.entry { body.with_effects(entry) } else { body };
         let warnings = Some(report.warnings.clone()).filter(|warnings| !warnings.is_empty());
-        Self { dry_run: report.is_dry_run.then_some(true), warnings, ..body }
-    }
-}
-
-impl From<&Execution> for WrittenBody {
-    /// For a write that commits.
-    fn from(Execution { report, effects, .. }: &Execution) -> Self {
-        let body = Self::from(report);
-        let effects = body.effects.or_else(|| Some(effect_bodies(report.entry.as_ref()?, effects.as_ref()?)));
-        Self { effects, ..body }
+        let effects = body.effects.or_else(|| Some(effect_bodies(report.entry.as_ref()?, report.effects.as_ref()?)));
+        Self { dry_run: report.is_dry_run.then_some(true), warnings, effects, ..body }
     }
 }
 

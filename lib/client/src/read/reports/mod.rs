@@ -8,10 +8,10 @@ mod payments;
 mod postings;
 mod statement;
 
-use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, StatementStart};
+use raftbank_api::{ApiError, PAGE_ROWS_MAX, Posting, PostingFilter, StatementStart};
 use raftbank_ledger::Account;
+use raftbank_query::Report;
 pub use raftbank_query::payments_of;
-use raftbank_query::{Posting, Report};
 
 pub use self::payments::{AccountStream, PaymentFilter, PaymentStream, RequestStream, SpanAccount};
 pub use self::postings::PostingStream;

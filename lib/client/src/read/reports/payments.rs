@@ -89,7 +89,7 @@ impl PaymentStream {
         let read = |page, _| {
             let (rows, (done, total)) = answer!(page, ReportRows::Payments { rows, blocks } => (rows, blocks))?;
             self.progress = (self.progress.0.max(done), total);
-            convert(rows, Payment::try_from)
+            Ok(rows)
         };
         self.pages.next(read).await
     }

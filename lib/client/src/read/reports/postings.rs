@@ -1,8 +1,7 @@
 //! Streams an account's postings in bounded memory.
 
-use raftbank_api::{ApiError, PostingFilter, PostingsPage, ReportPart, RowCursor, StatementStart};
+use raftbank_api::{ApiError, Posting, PostingFilter, PostingsPage, ReportPart, RowCursor, StatementStart};
 use raftbank_ledger::Account;
-use raftbank_query::Posting;
 
 use super::Opening;
 use super::pages::Pages;

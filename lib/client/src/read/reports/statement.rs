@@ -1,18 +1,17 @@
 //! The figures of a statement, its pages, and the summary for an account's web page.
 
 use raftbank_api::{
-    ApiError, ChartRow, FailKind, PAGE_ROWS_MAX, PostingFilter, ReportPart, ReportQuery, ReportReply, ReportRows,
-    RowCursor, StatementFigures, StatementStart, Turnover, codes,
+    ApiError, ChartRow, FailKind, PAGE_ROWS_MAX, Posting, PostingFilter, ReportPart, ReportQuery, ReportReply,
+    ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, codes,
 };
 use raftbank_ledger::{Account, Asset, Balance, Day};
-use raftbank_query::{Posting, Report, wire};
+use raftbank_query::{Report, wire};
 
 use super::Opening;
 use super::cursor::PageCursor;
 use super::pages::{convert, query};
-use crate::boxed;
 use crate::transport::{answer, damaged};
-use crate::{NodeClient, Span};
+use crate::{NodeClient, Span, boxed};
 
 /// Everything about a statement except its rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +59,7 @@ impl StatementHeader {
         if is_last && balance != self.closing {
             return Err(differs(&self.account, self.asset, balance, self.closing, self.to));
         }
-        convert(rows, Posting::try_from)
+        Ok(rows)
     }
 }
 

@@ -1,5 +1,7 @@
 //! Postings follow the blocks, refusals included, and add up to the balances.
 
+use raftbank_api::Posting;
+use raftbank_ledger::RelatedHold;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -8,7 +10,7 @@ use raftbank_ledger::{
     Account, Amount, Asset, Block, Engine, Genesis, GenesisAccount, Leg, MemberKey, Money, NodeName, Operation,
     Original, Outcome, Pending, Request, RequestId, State, accounts_named,
 };
-use raftbank_query::{Posting, add_up, post};
+use raftbank_query::{add_up, post};
 
 use super::statement::differs;
 use crate::Moved;
@@ -80,7 +82,9 @@ fn moved(account: &Account, block: &Block, held: &mut Holds) -> Vec<Moved> {
         if is_named {
             let height = block.header.height;
             let time_ms = block.header.time_ms;
-            found.push(Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() });
+            let ended = entry.request.operation.ended_hold().cloned().zip(hold);
+            let related = ended.map(|(id, (pending, memo))| RelatedHold { memo, ..RelatedHold::new(id, pending) });
+            found.push(Moved { height, index, time_ms, entry: entry.clone(), related: Vec::from_iter(related) });
         }
     }
     found

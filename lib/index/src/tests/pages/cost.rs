@@ -157,7 +157,7 @@ fn captures_find_their_holds_without_a_lookup_each() {
     chain.push(NOON, (0..640).map(capture).collect());
     let view = chain.view();
     let (_, rows) = reader(&view, (None, None)).statement("bob", PostingFilter::Movements, FIRST, PAGE_ROWS_MAX);
-    assert_eq!((rows.len(), rows[77].memo.as_str(), rows[77].metadata.len()), (640, "night 77", 2));
+    assert_eq!((rows.len(), rows[77].memo.as_str(), rows[77].metadata.iter().count()), (640, "night 77", 2));
     assert_eq!(view.chunks.loads(), 20);
     assert_eq!(view.chunks.position_of(&id("h639")), Some(Position::new(2, 639)), "the id's offset has changed");
 

@@ -7,16 +7,14 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use raftbank_api::{
-    FailKind, HistoryQuery, IndexQuery, NodeReply, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow,
-    Query, ReportPart, ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover,
-    When,
+    FailKind, HistoryQuery, IndexQuery, NodeReply, PAGE_ROWS_MAX, Payment, PaymentsPage, Posting, PostingFilter, Query,
+    ReportPart, ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
 };
 use raftbank_ledger::{
     Account, Asset, Balance, Day, EntryLine, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request,
 };
 use raftbank_query::{
-    Error, Mentions, Moved, Payment, Position, Posting, Source, add_up, line_has_metadata, payments_of, post,
-    related_holds,
+    Error, Mentions, Moved, Position, Source, add_up, line_has_metadata, payments_of, post, related_holds,
 };
 
 use super::chain::{IndexedChain, SMALL, TestSink, code, genesis};
@@ -73,7 +71,7 @@ impl<S: Source> Reader<'_, S> {
         filter: PostingFilter,
         start: StatementStart,
         limit: u32,
-    ) -> (StatementFigures, Vec<PostingRow>) {
+    ) -> (StatementFigures, Vec<Posting>) {
         let (figures, first) = self.open(name, filter, start, limit);
         let mut all = Vec::new();
         let mut last_balance = None;
@@ -87,7 +85,7 @@ impl<S: Source> Reader<'_, S> {
         (figures, all)
     }
 
-    fn payments(&self, first: PaymentsPage) -> Vec<PaymentRow> {
+    fn payments(&self, first: PaymentsPage) -> Vec<Payment> {
         let rows = |page| if let ReportRows::Payments { rows, .. } = page { rows } else { panic!("{page:?}") };
         self.pages(ReportPart::Payments(first)).into_iter().flat_map(rows).collect()
     }
@@ -119,6 +117,10 @@ fn requests(model: &Model<'_>, view: &View, name: Option<&Account>, span: Span) 
     let moved = rows.into_iter().map(|row| {
         let booked = model.requests.iter().find(|booked| booked.place() == (row.height, row.index)).unwrap();
         let related = related_holds(view, &booked.moved.entry, Position::new(row.height, row.index)).unwrap();
+        if let Some(ended) = &booked.ended {
+            let found = related.iter().find(|hold| hold.id == ended.id).unwrap();
+            assert_eq!((&found.pending, &found.memo), (&ended.pending, &ended.memo));
+        }
         Moved { related, ..booked.moved.clone() }
     });
     (moved.collect(), before)
@@ -212,7 +214,7 @@ fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut 
         money_out: changes().map(|change| -change.min(0)).sum(),
     };
     let selected = postings.iter().filter(|posting| filter == PostingFilter::All || posting.change != 0);
-    let expected: Vec<_> = selected.cloned().map(PostingRow::from).collect();
+    let expected: Vec<_> = selected.cloned().collect();
     let count = expected.len() as u64;
     let limit = random.pick(&[1, 3, PAGE_ROWS_MAX]);
     let context = format!("{name} {filter:?} {:?} at {:?}", reader.span, reader.height);
@@ -222,10 +224,8 @@ fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut 
     assert_eq!(rows, expected, "{context}");
     assert_eq!(figures.chart.iter().map(|point| point.movements).sum::<u64>(), turnover.movements);
     assert_eq!(figures.chart.last().map_or(opening, |point| point.balance), figures.closing);
-    let selected = postings.iter().filter(|posting| filter == PostingFilter::All || posting.change != 0);
-    for (row, posting) in rows.into_iter().zip(selected) {
-        assert_eq!(format!("{:?}", Posting::try_from(row).unwrap()), format!("{posting:?}"), "changed on the wire");
-    }
+    let decoded: Vec<Posting> = raftbank_codec::decode(&raftbank_codec::encode(&rows), u64::MAX).unwrap();
+    assert_eq!(decoded, rows, "changed on the wire");
 
     let rows = random.below(8);
     let until = random.below(count + 3);
@@ -257,7 +257,7 @@ fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut R
     let name = random.one_in(2).then(|| random.pick(&random.accounts()));
     let with_own_legs = |mut payment: Payment| {
         payment.parts.retain(|part| name.as_ref().is_none_or(|name| [&part.from, &part.to].contains(&name)));
-        (!payment.parts.is_empty()).then(|| PaymentRow::from(payment))
+        (!payment.parts.is_empty()).then(|| payment)
     };
     let limit = random.pick(&[2, PAGE_ROWS_MAX]);
     let page = PaymentsPage { account: name.as_ref().map(ToString::to_string), limit, ..PaymentsPage::default() };
@@ -298,8 +298,8 @@ fn compare_metadata_search(reader: &Reader<'_, View>, model: &Model<'_>, random:
     }
     expected.sort_by_key(|(date, ..)| *date);
     let page = PaymentsPage { metadata, limit: random.pick(&[1, PAGE_ROWS_MAX]), ..PaymentsPage::default() };
-    let legs = |PaymentRow { request, legs, .. }| {
-        legs.into_iter().map(move |leg| (request.day, request.id.clone(), leg.amount.0))
+    let legs = |Payment { date, id, parts, .. }| {
+        parts.into_iter().map(move |part| (date.number(), id.to_string(), part.amount.amount.get()))
     };
     assert_eq!(reader.payments(page.clone()).into_iter().flat_map(legs).collect::<Vec<_>>(), expected, "{page:?}");
 
@@ -373,7 +373,7 @@ fn history(
     is_reverse: bool,
     after: Option<(u64, u32)>,
     limit: u32,
-) -> (Vec<PostingRow>, Option<(u64, u32)>) {
+) -> (Vec<Posting>, Option<(u64, u32)>) {
     let query = HistoryQuery { account: name.to_owned(), is_reverse, after, limit };
     let page = raftbank_query::history_page(source, &query, Asset::NONE, &TestSink::new(usize::MAX)).unwrap();
     (page.rows, page.next)
@@ -404,7 +404,7 @@ fn closed_period_keeps_its_statement() {
     chain.push(NOON + 2 * DAY, vec![request("close", Operation::ClosePeriod { through: Day::of(NOON) })]);
     let statement = |chain: &IndexedChain| {
         let (figures, rows) = reader(&chain.view(), days(NOON, NOON)).statement("alice", PostingFilter::All, FIRST, 9);
-        (figures.turnover.lines, rows.into_iter().map(|row| (row.request.id, row.refunded)).collect::<Vec<_>>())
+        (figures.turnover.lines, rows.into_iter().map(|row| (row.id.to_string(), row.returned)).collect::<Vec<_>>())
     };
     let closed = statement(&chain);
     assert_eq!(closed, (1, vec![("in".to_owned(), None)]));
@@ -418,12 +418,12 @@ fn closed_period_keeps_its_statement() {
 }
 
 /// All rows of an account's history.
-pub fn history_rows(source: &impl Source, name: &str) -> Vec<PostingRow> {
+pub fn history_rows(source: &impl Source, name: &str) -> Vec<Posting> {
     reader(source, (None, None)).statement(name, PostingFilter::All, FIRST, PAGE_ROWS_MAX).1
 }
 
 /// Its newest rows.
-pub fn newest_rows(source: &impl Source, name: &str, rows: u64) -> Vec<PostingRow> {
+pub fn newest_rows(source: &impl Source, name: &str, rows: u64) -> Vec<Posting> {
     reader(source, (None, None)).statement(name, PostingFilter::All, StatementStart::Newest { rows }, PAGE_ROWS_MAX).1
 }
 
@@ -456,7 +456,7 @@ fn text_search_passes_over_empty_blocks() {
     let rows = |page| if let ReportRows::OtherRequests(rows) = page { rows } else { panic!("{page:?}") };
     let others = reader.pages(ReportPart::OtherRequests(page.clone())).into_iter().flat_map(rows);
     assert_eq!(others.map(|row| row.height).collect::<Vec<_>>(), [4]);
-    assert_eq!(reader.payments(page).into_iter().map(|row| row.request.id).collect::<Vec<_>>(), ["order-1"]);
+    assert_eq!(reader.payments(page).into_iter().map(|row| row.id.to_string()).collect::<Vec<_>>(), ["order-1"]);
 }
 
 #[test]

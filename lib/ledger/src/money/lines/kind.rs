@@ -4,10 +4,11 @@ use crate::counts;
 use crate::money::holds::PendingStatus;
 use crate::money::request::{Operation, Step};
 use crate::names::{Account, RequestId};
+use serde::{Deserialize, Serialize};
 
 /// What a step does, whether it is a single verb or part of a transaction. Reports send its number and the
 /// movement tree hashes it, so a new kind goes last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LineKind {
     /// Moves money between two accounts.
     Transfer,
@@ -173,6 +174,16 @@ impl Operation {
             Self::Transaction(transaction) => transaction.refunded_ids(),
             _ => Vec::new(),
         }
+    }
+
+    /// The hold of a capture that is a single verb, whose entry records neither the accounts nor what was held.
+    pub fn single_capture(&self) -> Option<&RequestId> {
+        if let Self::Post { pending, .. } = self { Some(pending) } else { None }
+    }
+
+    /// The kind of [`Operation::single_step`].
+    pub fn single_kind(&self) -> Option<LineKind> {
+        self.single_step().map(|step| step.kind)
     }
 
     /// The hold of a single post or void, without which it has no line.

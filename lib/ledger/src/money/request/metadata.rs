@@ -1,6 +1,7 @@
 //! Metadata: key-value pairs that an application attaches to a request. They are hashed with it, and never affect its
 //! outcome.
 
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -16,6 +17,20 @@ pub const METADATA_VALUE_BYTES_MAX: usize = 512;
 /// Pairs of text, sorted by key. One word in size, so that requests without any stay small.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metadata(Option<Arc<BTreeMap<String, String>>>);
+
+impl Serialize for Metadata {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.0.as_deref().unwrap_or(&BTreeMap::new()).serialize(serializer)
+    }
+}
+
+/// Without the limits of a request, because a report merges the pairs of several.
+impl<'de> Deserialize<'de> for Metadata {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let pairs = BTreeMap::deserialize(deserializer)?;
+        Ok(Self((!pairs.is_empty()).then(|| Arc::new(pairs))))
+    }
+}
 
 impl Metadata {
     /// Checks and sorts the pairs. A key has no control character, and no `=` or `:`, which end it in a search.

@@ -8,6 +8,7 @@ mod metadata;
 mod operation;
 mod refundable;
 mod refunded_parts;
+mod single_refund;
 mod single_verb;
 mod step;
 mod transaction;
@@ -20,6 +21,7 @@ pub use self::metadata::{METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VA
 pub use self::operation::{Leg, Operation, Original};
 pub use self::refundable::{HoldShare, RefundBalance, RefundCap, Refundable};
 pub use self::refunded_parts::RefundedParts;
+pub use self::single_refund::{SingleRefund, Unrefundable};
 pub use self::single_verb::Form;
 pub use self::step::{SOURCES_MAX, Step};
 pub use self::transaction::{Effect, Failure, STEPS_MAX, TRANSACTION_BYTES_MAX, Transaction};

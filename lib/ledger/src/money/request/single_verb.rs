@@ -7,8 +7,8 @@
 use std::borrow::Cow;
 use std::slice;
 
-use super::{Leg, Operation, Original, Request, Step, Transaction};
-use crate::names::Account;
+use super::{Leg, Operation, Original, Request, SingleRefund, Step, Transaction};
+use crate::names::{Account, RequestId};
 
 /// The encoding that a caller has chosen for its steps. A retry must use the same form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,10 +26,16 @@ pub enum Form {
 }
 
 impl Transaction {
-    /// Encodes the steps in this form. They stay a transaction if they do not fit it.
-    pub fn into_operation(self, form: Form) -> Operation {
+    /// Encodes the steps in this form. They stay a transaction if they do not fit it. A refund fits a single verb only
+    /// with its [`Original::single_refund`].
+    pub fn into_operation(self, form: Form, refund: Option<SingleRefund>) -> Operation {
         let leg = |step: &Step| if let Step::Transfer(leg) = step { Some(leg.clone()) } else { None };
         let verb = match (form, &self.steps[..]) {
+            (Form::Single, [Step::Refund { amount, memo, .. }]) => refund.map(|refund| Operation::Reverse {
+                original: refund.original,
+                amount: amount.or(refund.remainder),
+                memo: memo.clone(),
+            }),
             (Form::Single, [step]) => step.operation(),
             (Form::Linked, steps) => {
                 steps.iter().map(leg).collect::<Option<_>>().map(|legs| Operation::Linked { legs })
@@ -51,7 +57,7 @@ impl Step {
     /// the step alone does not determine it.
     pub fn operation(&self) -> Option<Operation> {
         Some(match self.clone() {
-            Self::Transfer(Leg { from, to, amount, memo }) => Operation::Transfer { from, to, amount, memo },
+            Self::Transfer(leg) => leg.into(),
             Self::Hold { leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes, .. } => {
                 Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
             }
@@ -67,37 +73,49 @@ impl Step {
     }
 }
 
+impl From<Leg> for Operation {
+    /// One transfer in [`Form::Single`].
+    fn from(Leg { from, to, amount, memo }: Leg) -> Self {
+        Self::Transfer { from, to, amount, memo }
+    }
+}
+
 impl Request {
     /// Its steps, whichever verb stores them. A request such as a freeze has none.
     pub fn steps(&self) -> Cow<'_, [Step]> {
-        if let Some(transaction) = self.transaction() {
-            return Cow::Borrowed(&transaction.steps);
-        }
-        let step = match self.operation.clone() {
-            Operation::Linked { legs } => return legs.into_iter().map(Step::Transfer).collect(),
-            Operation::Transfer { from, to, amount, memo } => Step::Transfer(Leg { from, to, amount, memo }),
-            Operation::Credit { account, amount, memo } => {
-                Step::Transfer(Leg { from: Account::world(amount.asset), to: account, amount, memo })
-            }
-            Operation::Debit { account, amount, memo } => {
-                Step::Transfer(Leg { from: account, to: Account::world(amount.asset), amount, memo })
-            }
-            Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
-                Step::Hold { id: self.id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }
-            }
-            Operation::Post { pending, amount, memo } => Step::Post { hold: pending, amount, memo },
-            Operation::Void { pending } => Step::Void { hold: pending },
-            Operation::Reverse { original, amount, memo } => {
-                Step::Refund { request: original.id, step: None, amount, memo, force: false }
-            }
-            Operation::Open { account, asset, overdraft } => Step::Open { account, asset, overdraft },
-            _ => return Cow::Borrowed(&[]),
-        };
-        Cow::Owned(vec![step])
+        self.operation.to_steps(&self.id)
     }
 }
 
 impl Operation {
+    /// As [`Request::steps`], for the request or the quoted payment with this id.
+    pub fn to_steps(&self, id: &RequestId) -> Cow<'_, [Step]> {
+        if let Self::Transaction(transaction) = self {
+            return Cow::Borrowed(&transaction.steps);
+        }
+        let step = match self.clone() {
+            Self::Linked { legs } => return legs.into_iter().map(Step::Transfer).collect(),
+            Self::Transfer { from, to, amount, memo } => Step::Transfer(Leg { from, to, amount, memo }),
+            Self::Credit { account, amount, memo } => {
+                Step::Transfer(Leg { from: Account::world(amount.asset), to: account, amount, memo })
+            }
+            Self::Debit { account, amount, memo } => {
+                Step::Transfer(Leg { from: account, to: Account::world(amount.asset), amount, memo })
+            }
+            Self::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
+                Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }
+            }
+            Self::Post { pending, amount, memo } => Step::Post { hold: pending, amount, memo },
+            Self::Void { pending } => Step::Void { hold: pending },
+            Self::Reverse { original, amount, memo } => {
+                Step::Refund { request: original.id, step: None, amount, memo, force: false }
+            }
+            Self::Open { account, asset, overdraft } => Step::Open { account, asset, overdraft },
+            _ => return Cow::Borrowed(&[]),
+        };
+        Cow::Owned(vec![step])
+    }
+
     /// The earlier payments that its refunds quote.
     pub fn originals(&self) -> &[Original] {
         match self {
@@ -112,7 +130,7 @@ impl Operation {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::{Money, RequestId};
+    use crate::Money;
 
     #[test]
     fn steps_get_their_released_verb_and_come_back_from_it() {
@@ -138,7 +156,7 @@ mod tests {
             (vec![Step::Post { hold: other.clone(), amount: None, memo: String::new() }], Form::Single, "post"),
             (vec![Step::Void { hold: other }], Form::Single, "void"),
         ] {
-            let operation = Transaction::new(steps.clone(), Vec::new()).into_operation(form);
+            let operation = Transaction::new(steps.clone(), Vec::new()).into_operation(form, None);
             let request = Request::new(id.clone(), operation).unwrap();
             assert_eq!(request.verb(), verb);
             assert_eq!(request.steps(), steps);

@@ -3,6 +3,7 @@
 
 mod account;
 
+use raftbank_ledger::{LineKind, RequestId};
 use std::fmt;
 
 use raftbank_api::codes;
@@ -83,8 +84,8 @@ pub fn of_entry(entry: &Entry, proven: &[MovementRecord], time_ms: u64) -> Vec<F
     if has_step(request, Step::moves_money) {
         rows.push("value date", value_date(request.date, time_ms));
     }
-    rows.operation(operation, &request.metadata);
-    if let (Operation::Post { .. }, [MovementRecord { leg, .. }]) = (operation, proven) {
+    rows.operation(&request.id, operation, &request.metadata);
+    if let (Some(_), [MovementRecord { leg, .. }]) = (operation.single_capture(), proven) {
         rows.push("captured", movement(leg.amount, &leg.from, &leg.to));
     }
     if let Some(limit) = &request.limit {
@@ -107,7 +108,7 @@ fn not_shown(entry: &Entry, proven: &[MovementRecord]) -> Vec<String> {
     let request = &entry.request;
     let mut texts = Vec::new();
     if proven.is_empty() {
-        texts.extend(hold_not_shown(&request.operation));
+        texts.extend(hold_not_shown(request));
     }
     let is_committed = entry.outcome == Outcome::Committed;
     if is_committed && has_step(request, is_payment) {
@@ -198,12 +199,10 @@ fn value_date(date: Option<Day>, time_ms: u64) -> String {
 }
 
 /// A single capture or void names only its hold. In a transaction, the effects say the rest.
-fn hold_not_shown(operation: &Operation) -> Option<String> {
-    let (what, hold) = match operation {
-        Operation::Post { pending, amount: Some(_), .. } => ("the accounts", pending),
-        Operation::Post { pending, .. } | Operation::Void { pending } => ("the amount and the accounts", pending),
-        _ => return None,
-    };
+fn hold_not_shown(request: &Request) -> Option<String> {
+    let hold = request.operation.ended_hold_of_single_verb()?;
+    let has_amount = matches!(request.steps()[..], [Step::Post { amount: Some(_), .. }]);
+    let what = if has_amount { "the accounts" } else { "the amount and the accounts" };
     Some(format!("{what}: see the receipts that created and changed hold {hold}"))
 }
 
@@ -218,7 +217,7 @@ fn of_original(Original { id, date, metadata, operation }: &Original) -> Vec<Fac
     if let Some(date) = date {
         rows.push("value date", date.to_string());
     }
-    rows.operation(operation, metadata);
+    rows.operation(id, operation, metadata);
     rows.facts.into_iter().map(|(label, text)| fact("original", format!("{id}, {label}: {text}"))).collect()
 }
 
@@ -236,24 +235,12 @@ impl Rows {
     }
 
     /// A request or an original, with its legs, steps and metadata.
-    fn operation(&mut self, operation: &Operation, metadata: &Metadata) {
-        self.action("action", &action(operation));
-        self.terms(operation);
+    fn operation(&mut self, id: &RequestId, operation: &Operation, metadata: &Metadata) {
+        let steps = operation.to_steps(id);
+        self.action("action", &action(operation, &steps));
         match operation {
-            Operation::Linked { legs } => {
-                for (number, Leg { from, to, amount, memo }) in legs.iter().enumerate() {
-                    self.action(&format!("leg {number}"), &format!("transfer {}", movement(*amount, from, to)));
-                    self.memo(memo);
-                }
-            }
-            Operation::Reverse { original, .. } => {
-                let legs = if let Operation::Linked { legs } = &original.operation { &legs[..] } else { &[] };
-                for (number, Leg { from, to, amount, .. }) in legs.iter().enumerate().rev() {
-                    self.action(&format!("leg {number}"), &format!("refund {}", movement(*amount, to, from)));
-                }
-            }
             Operation::Transaction(transaction) => {
-                for (number, step) in transaction.steps.iter().enumerate() {
+                for (number, step) in steps.iter().enumerate() {
                     self.step(&format!("step {number}"), step, transaction.effects_of(number));
                 }
             }
@@ -266,20 +253,34 @@ impl Rows {
                     self.push("total", "no such accounts");
                 }
             }
-            _ => {}
+            _ if operation.has_steps() => {
+                for (number, step) in steps.iter().enumerate() {
+                    self.step(&format!("leg {number}"), step, &[]);
+                }
+            }
+            _ => {
+                steps.iter().for_each(|step| self.terms(step));
+                for original in operation.originals().iter().filter(|original| original.operation.has_steps()) {
+                    self.refunded_legs(&original.operation.to_steps(&original.id));
+                }
+            }
         }
         for (key, value) in metadata.iter() {
             self.push("metadata", format!("{} = {}", quoted(key), quoted(value)));
         }
     }
 
+    fn refunded_legs(&mut self, steps: &[Step]) {
+        for (number, step) in steps.iter().enumerate().rev() {
+            if let Some(Leg { from, to, amount, .. }) = step.leg() {
+                self.action(&format!("leg {number}"), &format!("refund {}", movement(*amount, to, from)));
+            }
+        }
+    }
+
     fn step(&mut self, label: &str, step: &Step, effects: &[Effect]) {
         self.action(label, &format!("{}{}", if step.is_forced() { "FORCED " } else { "" }, step_action(step)));
-        match (step.operation(), step) {
-            (Some(operation), _) => self.terms(&operation),
-            (None, Step::Adjust { timeout_ms: Some(timeout_ms), .. }) => self.expiry(*timeout_ms),
-            (None, _) => self.memo(step.memo()),
-        }
+        self.terms(step);
         self.facts.extend(effects.iter().map(|effect| of_effect(step, effect)));
         if matches!(step, Step::Draw { .. }) && effects.is_empty() && self.executed_ms.is_some() {
             self.push("drawn", "nothing");
@@ -297,23 +298,15 @@ impl Rows {
         self.push(label, format!("{}{text}", self.prefix));
     }
 
-    /// The fields that [`action`] leaves out.
-    fn terms(&mut self, operation: &Operation) {
-        if let Operation::Pending { timeout_ms, four_eyes, .. } = operation {
+    /// The fields that [`step_action`] leaves out.
+    fn terms(&mut self, step: &Step) {
+        if let Step::Hold { timeout_ms, .. } | Step::Adjust { timeout_ms: Some(timeout_ms), .. } = step {
             self.expiry(*timeout_ms);
-            if *four_eyes {
-                self.push("approval", "a second person must capture the hold");
-            }
         }
-        if let Operation::Transfer { memo, .. }
-        | Operation::Credit { memo, .. }
-        | Operation::Debit { memo, .. }
-        | Operation::Pending { memo, .. }
-        | Operation::Post { memo, .. }
-        | Operation::Reverse { memo, .. } = operation
-        {
-            self.memo(memo);
+        if matches!(step, Step::Hold { four_eyes: true, .. }) {
+            self.push("approval", "a second person must capture the hold");
         }
+        self.memo(step.memo());
     }
 
     fn memo(&mut self, memo: &str) {
@@ -339,8 +332,8 @@ fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fac
 
 fn step_action(step: &Step) -> String {
     match step {
-        Step::ForcedTransfer(Leg { from, to, amount, .. }) => format!("transfer {}", movement(*amount, from, to)),
-        Step::Hold { id, leg, .. } => format!("hold {} as {id}", movement(leg.amount, &leg.from, &leg.to)),
+        Step::Transfer(leg) | Step::ForcedTransfer(leg) => format!("transfer {}", of_leg(leg)),
+        Step::Hold { id, leg, .. } => format!("hold {} as {id}", of_leg(leg)),
         Step::PartialPost { hold, amount, .. } => {
             format!("capture {amount} of hold {hold} as a partial capture, keeping the rest held")
         }
@@ -355,40 +348,46 @@ fn step_action(step: &Step) -> String {
             let what = amount.map_or("sweep all that is available".to_owned(), |amount| format!("draw {amount}"));
             format!("{what} to {to} from {}", from.iter().map(Account::as_str).collect::<Vec<_>>().join(", then "))
         }
-        Step::Transfer(_) | Step::Post { .. } | Step::Void { .. } | Step::Open { .. } => {
-            step.operation().as_ref().map(action).unwrap_or_default()
+        Step::Post { hold, amount: Some(amount), .. } => format!("capture {amount} of hold {hold}"),
+        Step::Post { hold, amount: None, .. } => format!("capture all of hold {hold}"),
+        Step::Void { hold } => format!("void hold {hold}"),
+        Step::Open { account, asset, overdraft } => {
+            format!("open {} with overdraft limit {}", named(account, *asset), asset.show_overdraft(*overdraft))
         }
     }
 }
 
-fn action(operation: &Operation) -> String {
-    // The operations that use this have a single movement, and name its accounts without the help of a hold.
-    let moved = || {
-        let mut text = String::new();
-        movements(operation, None, |each| text = movement(each.amount, &each.from, &each.to));
-        text
-    };
-    let named = |account: &Account, asset: &Asset| {
-        if asset.is_none() { format!("account {account}") } else { format!("account {account} in {asset}") }
-    };
+fn of_leg(leg: &Leg) -> String {
+    movement(leg.amount, &leg.from, &leg.to)
+}
+
+fn named(account: &Account, asset: Asset) -> String {
+    if asset.is_none() { format!("account {account}") } else { format!("account {account} in {asset}") }
+}
+
+/// The action of steps that are stored as a single verb.
+fn single_action(operation: &Operation, steps: &[Step]) -> String {
+    match (operation.single_kind(), steps) {
+        (Some(LineKind::Deposit), [Step::Transfer(leg)]) => format!("deposit {}", of_leg(leg)),
+        (Some(LineKind::Withdrawal), [Step::Transfer(leg)]) => format!("withdraw {}", of_leg(leg)),
+        (_, [Step::Hold { leg, .. }]) => format!("hold {}", of_leg(leg)),
+        (_, [Step::Refund { request, amount: None, .. }]) => format!("refund all of {request}"),
+        (_, [Step::Refund { request, .. }]) => {
+            let mut moved = String::new();
+            movements(operation, None, |line| moved = movement(line.amount, &line.from, &line.to));
+            format!("refund {moved} for {request}")
+        }
+        (_, [step]) => step_action(step),
+        _ => "make these transfers, all or none".to_owned(),
+    }
+}
+
+fn action(operation: &Operation, steps: &[Step]) -> String {
     match operation {
-        Operation::Open { account, asset, overdraft } => {
-            format!("open {} with overdraft limit {}", named(account, asset), asset.show_overdraft(*overdraft))
-        }
         Operation::Overdraft { account, asset, overdraft } => {
-            format!("set the overdraft limit of {} to {}", named(account, asset), asset.show_overdraft(*overdraft))
+            format!("set the overdraft limit of {} to {}", named(account, *asset), asset.show_overdraft(*overdraft))
         }
-        Operation::Transfer { .. } => format!("transfer {}", moved()),
-        Operation::Credit { .. } => format!("deposit {}", moved()),
-        Operation::Debit { .. } => format!("withdraw {}", moved()),
-        Operation::Linked { .. } => "make these transfers, all or none".to_owned(),
         Operation::Transaction(_) => "run these steps, all or none".to_owned(),
-        Operation::Pending { from, to, amount, .. } => format!("hold {}", movement(*amount, from, to)),
-        Operation::Post { pending, amount: Some(amount), .. } => format!("capture {amount} of hold {pending}"),
-        Operation::Post { pending, amount: None, .. } => format!("capture all of hold {pending}"),
-        Operation::Void { pending } => format!("void hold {pending}"),
-        Operation::Reverse { original, amount: Some(_), .. } => format!("refund {} for {}", moved(), original.id),
-        Operation::Reverse { original, amount: None, .. } => format!("refund all of {}", original.id),
         Operation::Close { account } => format!("close account {account}"),
         Operation::Freeze { account } => format!("freeze account {account}"),
         Operation::Unfreeze { account } => format!("unfreeze account {account}"),
@@ -404,6 +403,7 @@ fn action(operation: &Operation) -> String {
         Operation::Asset(asset) => format!("add asset {asset} with {} decimals", asset.decimals()),
         Operation::Put { key, value } => format!("set key {} to {}", quoted_bytes(key), quoted_bytes(value)),
         Operation::Member(change) => member_action(change),
+        _ => single_action(operation, steps),
     }
 }
 

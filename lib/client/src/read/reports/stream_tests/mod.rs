@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raftbank_api::{
-    ApiError, Command, FailKind, IndexQuery, NodeReply, NodeRequest, PostingFilter, PostingRow, PostingsPage, Query,
-    ReportPart, ReportReply, ReportRows, RequestColumns, RowCursor, StatementFigures, StatementStart, Turnover,
+    ApiError, Command, FailKind, IndexQuery, NodeReply, NodeRequest, PostingFilter, PostingsPage, Query, ReportPart,
+    ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover,
 };
-use raftbank_ledger::Verb;
+use raftbank_ledger::{Day, Metadata, Outcome, RequestId};
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
@@ -55,22 +55,26 @@ impl Mock {
     }
 }
 
-fn row(number: u64) -> PostingRow {
-    let id = format!("r{number}");
-    let verb = Verb::Linked.byte();
-    PostingRow {
-        request: RequestColumns { height: number / 2, index: 0, day: 20_261_130, id, verb, by: String::new() },
-        time_ms: 1,
-        outcome: raftbank_ledger::Outcome::Committed.byte(),
+fn row(number: u64) -> Posting {
+    Posting {
+        height: number / 2,
+        index: 0,
         leg: None,
-        counterpart: None,
-        amount: None,
+        time_ms: 1,
+        date: Day::new(2026, 11, 30).unwrap(),
+        id: RequestId::parse(&format!("r{number}")).unwrap(),
+        by: String::new(),
+        verb: "linked",
         kind: None,
-        hold: None,
-        refunds: None,
-        refunded: None,
+        outcome: Outcome::Committed,
+        pending: None,
+        amount: None,
+        holds: None,
+        reverses: None,
+        returned: None,
+        counterpart: None,
         memo: String::new(),
-        metadata: Vec::new(),
+        metadata: Metadata::default(),
         change: 1,
         balance: i128::from(number) + 1,
         is_forced: false,
