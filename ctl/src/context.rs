@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::args::duration;
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
-use crate::local::sockets;
+use crate::local::{host, sockets};
 use crate::moment::{LocalArg, Moment};
 use crate::output::{Format, Out, note, waiting};
 
@@ -81,7 +81,7 @@ impl Options {
         let Some(name) = self.node_name.take() else { return Ok(self) };
         let lists = [self.sockets, inherited.to_vec(), from_environment("BANKCTL_SOCKET")];
         let listed = lists.into_iter().find(|sockets| !sockets.is_empty()).map(sockets::expand);
-        let candidates = listed.unwrap_or_else(|| sockets::all_nodes(Path::new("/"), Path::new("")));
+        let candidates = listed.unwrap_or_else(|| sockets::all_nodes(host::root(), Path::new("")));
         self.sockets = vec![sockets::of_node(&name, candidates).await?];
         Ok(self)
     }
@@ -124,7 +124,7 @@ impl Context {
         let relay_sockets = named(relay_sockets, "BANKCTL_RELAY_SOCKET");
         let is_directory_named = sockets.iter().any(|path| path.is_dir());
         let sockets = sockets::expand(sockets);
-        let root = Path::new("/");
+        let root = host::root();
         let nodes = if sockets.is_empty() { sockets::nodes(root, Path::new("")) } else { sockets.clone() };
         let is_relay_named = !relay_sockets.is_empty();
         let relays = if is_relay_named { relay_sockets } else { sockets::relays(&nodes[0], root) };

@@ -1,15 +1,15 @@
 //! Rewrites advice for a development cluster, which has neither systemd units nor other machines.
 
-use raftbank_api::relay_problem::RelayProblem;
 use std::path::Path;
 use std::time::Duration;
 
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_api::{ErrorCause, Finding, Level, codes, injected};
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::paths::{CONTROL_SOCKET, NodePaths};
-use crate::local::{dev_cluster, diagnosis};
+use crate::local::{dev_cluster, diagnosis, host};
 
 const DIAGNOSIS_TIMEOUT: Duration = Duration::from_millis(250);
 
@@ -63,7 +63,7 @@ impl DevCluster<'_> {
             "take a new backup with bankctl backup DIR".to_owned()
         } else if self.has_faults && (starts.is_empty() || !self.is_supervised) {
             "remove the injected faults first".to_owned()
-        } else if let Some(command) = NodePaths::of_socket(self.socket, Path::new("/")).resume_command() {
+        } else if let Some(command) = NodePaths::of_socket(self.socket, host::root()).resume_command() {
             command
         } else if !self.is_supervised {
             "check the terminal of each node and relay".to_owned()
@@ -84,7 +84,7 @@ impl DevCluster<'_> {
                 && !finding.members.contains(name);
             if !is_removed {
                 let socket = self.dir.join(format!("{name}.sock"));
-                commands.push(NodePaths::of_socket(&socket, Path::new("/")).start_command());
+                commands.push(NodePaths::of_socket(&socket, host::root()).start_command());
             }
         }
         commands
@@ -98,7 +98,7 @@ pub async fn adapt_failure(failure: &mut Failure, context: &Context) {
         return;
     }
     if failure.code == codes::UNREACHABLE && context.node.within(DIAGNOSIS_TIMEOUT).connect().await.is_err() {
-        let absence = diagnosis::diagnose(socket, Path::new("/"), DIAGNOSIS_TIMEOUT).await;
+        let absence = diagnosis::diagnose(socket, host::root(), DIAGNOSIS_TIMEOUT).await;
         failure.next = absence.next;
     }
     if failure.cause == Some(ErrorCause::NoRelay) {

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::context::Context;
-use crate::local::sockets;
+use crate::local::{host, sockets};
 
 /// Once a node has responded, one that stays silent for this long is taken to hang.
 const STRAGGLER_WAIT: Duration = Duration::from_millis(500);
@@ -30,7 +30,7 @@ pub struct Survey {
 pub fn sockets(context: &Context) -> Vec<PathBuf> {
     let mut asked = context.node_sockets.clone();
     if context.sockets.is_empty() {
-        let root = Path::new("/");
+        let root = host::root();
         let working_dir = Path::new("");
         let local = sockets::all_nodes(root, working_dir);
         asked.extend(local.into_iter().filter(|socket| !context.node_sockets.contains(socket)));

@@ -14,11 +14,11 @@ Examples:
   raftbankd --config n1.toml --check-config     validate the configuration
   raftbankd --new-key                           create this machine's private key
   raftbankd --key                               print this machine's public key
-  raftbankd --config n1.toml --init             create an initial member's data directory (once)
-  raftbankd --init --join n4.join               create a joining member's data directory
   raftbankd --config n1.toml                    run the node
   raftbankd --verify /var/lib/raftbank/n1       verify a stopped node's ledger (read-only)
   RAFTBANKD_LOG__LEVEL=debug raftbankd --config n1.toml
+
+To make a member, use `bankctl cluster new`, `cluster add` or `cluster recover`, and then `bankctl cluster install`.
 
 Exit codes:
   0  success    1  internal error, or data directory in use
@@ -36,7 +36,7 @@ pub struct Args {
     pub config: PathBuf,
 
     /// Validate the configuration and the genesis file, print a summary, and exit.
-    #[arg(long, group = "action")]
+    #[arg(long, groups = ["action", "printing"])]
     pub check_config: bool,
 
     /// Generate a private key in node.key, print its public key as --key does, and exit. Previous keys stay in the file,
@@ -61,11 +61,6 @@ pub struct Args {
     /// block again. The copy is checked first, and is never changed.
     #[arg(long, value_name = "DIR", requires = "adopting")]
     pub from: Option<PathBuf>,
-
-    /// After a lost disk, create the data directory from the join file ID.join beside the configuration, then run the
-    /// node. With --init, exit instead of running it. Without that file, print the commands that make it.
-    #[arg(long, conflicts_with_all = actions_except("init"))]
-    pub rejoin: bool,
 
     /// Replay every block in a stopped node's data directory and check the results against those recorded.
     #[arg(long, value_name = "DIR", groups = ["action", "printing"])]
@@ -126,9 +121,13 @@ pub struct Args {
     #[arg(long, requires = "refound", conflicts_with_all = actions_except("refound"))]
     pub force: bool,
 
-    /// Internal: `bankctl cluster recover` runs this `--refound` or `--restore`.
+    /// Internal: does the job that `bankctl cluster` has recorded, and writes its result into that record.
     #[arg(long, hide = true)]
-    pub recovering: bool,
+    pub job: bool,
+
+    /// Internal: prints a failure as JSON on standard output.
+    #[arg(long, hide = true)]
+    pub json_failure: bool,
 
     /// Internal: prints what `bankctl cluster recover` must know about this stopped member.
     #[arg(long, hide = true, group = "action")]
@@ -155,7 +154,6 @@ fn actions_except(own: &'static str) -> impl Iterator<Item = &'static str> {
         .into_iter()
         .chain(["survivor_report"])
         .filter(move |action| *action != own)
-        .chain((own != "init").then_some("rejoin"))
 }
 
 /// Reads `SIZE:ROOT`.
@@ -203,7 +201,7 @@ mod tests {
             assert!(Args::try_parse_from(line).is_err(), "{other:?}");
         }
         assert!(Args::try_parse_from(["raftbankd", "--join", "f"]).is_err());
-        for action in ["--init", "--refound", "--rejoin", "--check-config"] {
+        for action in ["--init", "--refound", "--check-config"] {
             assert!(Args::try_parse_from(["raftbankd", action, "--from", "d"]).is_err(), "{action}");
         }
         let error = Args::try_parse_from(["raftbankd", "--bogus"]).expect_err("unknown flag");

@@ -7,20 +7,19 @@ use std::fmt::Display;
 use std::path::Path;
 
 use raftbank_ledger::MemberNumber;
-use raftbank_proofs::{Join, SignerKey};
+use raftbank_member::job::{Job, Made, Source};
+use raftbank_proofs::Join;
 use raftbank_service::config::Settings;
 use raftbank_service::{EXIT_INTERNAL, Failure, output};
 use raftbank_store::SledStore;
 
-use crate::args::Args;
+use crate::args::{Args, Output};
 use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
-use crate::offline::refound::{Caller, LeaderCheck};
-use crate::offline::{
-    check_config, dump, import, migrate, refound, repair, restore, scratch, staging, survivor_report, verify,
-};
+use crate::offline::create::{self, Caller, admission};
+use crate::offline::{check_config, dump, import, migrate, refound, repair, restore, scratch, survivor_report, verify};
 use crate::server::{self, NodeIdentity};
 
 /// Runs the command and returns the exit code.
@@ -29,8 +28,8 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         scratch::remove_on_signal()?;
     }
     check_hashing()?;
-    if let Some(old) = &args.migrate {
-        return print_result(migrate::run(args, old)?);
+    if let Some(old) = args.migrate.as_ref().filter(|_| args.inspect) {
+        return print_result(migrate::inspect(args, old)?);
     }
     if let Some(dir) = &args.verify {
         check_readable(args, dir)?;
@@ -38,74 +37,92 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     if let Some(dir) = &args.dump {
         check_readable(args, dir)?;
-        dump::run(dir)?;
-        return Ok(0);
+        return dump::run(dir).map(|()| 0);
     }
-    if let Some(backup) = &args.restore
-        && args.dry_run
-    {
+    if let Some(backup) = args.restore.as_ref().filter(|_| args.dry_run) {
         return print_result(restore::drill(args, backup)?.report(args.output));
     }
     if let Some(export) = &args.import {
         migrate::refuse_export(export)?;
     }
-    run_with_config(args, &Config::load(&args.config)?)
-}
-
-/// Runs the actions that need the configuration, but not the genesis block.
-fn run_with_config(args: &Args, config: &Config) -> Result<u8, Failure> {
+    let config = &Config::load(&args.config)?;
     if args.new_key {
         return print_result(node_key::line(&config.node.id, &node_key::rotate(config)?));
     }
     if args.key {
         return print_result(node_key::line(&config.node.id, &node_key::load_newest(&config.node.key)?));
     }
-    // This comes before anything reads the data directory, whose files are then in two places.
-    if args.refound && refound::is_interrupted(&config.node.data_dir) {
-        return print_result(refound::resume(config, caller(args)).map_err(in_data_dir(config))?);
+    match make_member(args, config)? {
+        Some(_) if args.job => Ok(0),
+        Some(made) if args.output == Output::Json => print_result(made.json),
+        Some(made) => print_result(made.text),
+        None => run_as_member(args, config),
     }
-    staging::refuse_unfinished_refound(&config.node.data_dir)?;
-    if let Some(backup) = &args.restore {
-        let restored = restore::restore(args, config, backup).map_err(in_data_dir(config))?;
-        return print_result(restored.report(config, args.output, caller(args)));
+}
+
+/// Runs the action if it is one that makes a data directory.
+fn make_member(args: &Args, config: &Config) -> Result<Option<Made>, Failure> {
+    let dir = &config.node.data_dir;
+    let caller = if args.job { Caller::Bankctl } else { Caller::Operator };
+    let source = match args {
+        Args { migrate: Some(old), .. } => return migrate::run(args, config, old).map(Some),
+        Args { restore: Some(_), .. } => Source::Backup,
+        Args { import: Some(_), .. } => Source::Export,
+        Args { join: Some(_), .. } => Source::Invitation,
+        Args { init: true, .. } => Source::Genesis,
+        Args { refound: true, .. } => Source::OwnData,
+        Args { job: true, .. } => Job::read(dir).ok().flatten().map_or(Source::OwnData, |job| job.source),
+        _ => return Ok(None),
+    };
+    if !args.job {
+        migrate::refuse_directory(dir, &args.config)?;
     }
-    if let Some(export) = &args.import {
-        migrate::refuse_directory(&config.node.data_dir, &args.config)?;
-        let imported = import::import(config, export).map_err(in_data_dir(config))?;
-        return print_result(imported.report(config, args.output));
-    }
-    // This comes before the key and the genesis file, which a node of format 3 lacks or has in the old form.
-    check_data_dir(args, config)?;
-    let keys = node_key::load(&config.node.key)?;
-    if let Some(file) = data_dir::join_file(args, config, &keys[0])? {
-        init_from_join_file(args, config, &file, &keys)?;
-        if args.init {
-            return Ok(0);
+    let inputs: Vec<&Path> = [&args.restore, &args.import, &args.from].into_iter().flatten().map(|it| &**it).collect();
+    let keys = || node_key::load(&config.node.key);
+    let made = create::member(config, source, caller, &inputs, |staging| {
+        let new = &staging.new_dir();
+        match args {
+            Args { restore: Some(backup), .. } => restore::take(args, config, backup, new),
+            Args { import: Some(export), .. } => import::take(config, export, new),
+            Args { join: Some(file), from, .. } => admission::join(config, file, &keys()?, from.as_deref(), new),
+            Args { init: true, .. } => {
+                let keys = keys()?;
+                admission::found(config, &GenesisBlock::load(&config.node.genesis)?, &keys, new)
+            }
+            Args { refound: true, force, .. } => {
+                let keys = keys()?;
+                let (genesis, _) = load_genesis(config, data_dir::joined(config)?.as_ref())?;
+                refound::take(config, &genesis, (!force).then_some(&keys[..]), caller, staging)
+            }
+            _ => Err(Failure::Usage("--job alone only finishes a job whose files are moving".to_owned())),
         }
-    }
-    run_as_member(args, config, keys)
+    });
+    made.map(Some)
 }
 
 /// Runs the node, or one of the actions that need to know which ledger it belongs to.
-fn run_as_member(args: &Args, config: &Config, keys: Vec<SignerKey>) -> Result<u8, Failure> {
-    let join = data_dir::joined(config)?;
-    let (genesis, number) = load_genesis(config, join.as_ref())?;
-    if args.check_config {
-        return report_config(config, &genesis, number, join.as_ref());
-    }
-    if args.init {
-        return init_from_genesis(config, &genesis, &keys);
+fn run_as_member(args: &Args, config: &Config) -> Result<u8, Failure> {
+    let dir = &config.node.data_dir;
+    // This comes before the key and the genesis file, which a node of format 3 lacks or has in the old form.
+    migrate::refuse_directory(dir, &args.config)?;
+    if !args.check_config {
+        create::refuse_unfinished(dir)?;
     }
     if args.repair {
-        return print_result(repair::run(config, &genesis).map_err(in_data_dir(config))?);
+        repair::require_data(config)?;
+    }
+    let keys = node_key::load(&config.node.key)?;
+    let join = data_dir::joined(config)?;
+    let (genesis, number) = load_genesis(config, join.as_ref())?;
+    let in_data_dir = |failure: Failure| failure.at("node.data_dir", dir);
+    if args.check_config {
+        return report_config(args, config, &genesis, number, join.as_ref());
+    }
+    if args.repair {
+        return print_result(repair::run(config, &genesis).map_err(in_data_dir)?);
     }
     if args.survivor_report {
-        let report = survivor_report::run(config, &genesis, &keys).map_err(in_data_dir(config))?;
-        return print_result(serde_json::json!(report));
-    }
-    if args.refound {
-        let check = if args.force { LeaderCheck::Skip } else { LeaderCheck::Probe(&keys) };
-        return print_result(refound::refound(config, &genesis, check, caller(args)).map_err(in_data_dir(config))?);
+        return print_result(serde_json::json!(survivor_report::run(config, &genesis, &keys).map_err(in_data_dir)?));
     }
     server::serve(args, config, NodeIdentity { genesis, join, keys })
 }
@@ -129,20 +146,7 @@ fn check_hashing() -> Result<(), Failure> {
 /// Refuses a directory that `--verify` and `--dump` would misread.
 fn check_readable(args: &Args, dir: &Path) -> Result<(), Failure> {
     migrate::refuse_directory(dir, &args.config)?;
-    staging::refuse_unfinished_refound(dir)
-}
-
-/// Refuses a data directory that the action cannot work with.
-fn check_data_dir(args: &Args, config: &Config) -> Result<(), Failure> {
-    if args.repair {
-        repair::require_data(config)?;
-    }
-    migrate::refuse_directory(&config.node.data_dir, &args.config)?;
-    let accepts_unfinished = args.check_config || args.rejoin || args.join.is_some();
-    if !accepts_unfinished {
-        staging::refuse_unfinished(&config.node.data_dir)?;
-    }
-    Ok(())
+    create::refuse_unfinished(dir)
 }
 
 /// Returns the genesis block, and this node's member number unless the block comes from the genesis file.
@@ -159,6 +163,7 @@ fn load_genesis(config: &Config, join: Option<&Join>) -> Result<(GenesisBlock, O
 
 /// Runs `--check-config`.
 fn report_config(
+    args: &Args,
     config: &Config,
     genesis: &GenesisBlock,
     number: Option<MemberNumber>,
@@ -174,47 +179,16 @@ fn report_config(
         None => genesis.founder(&config.node.id).map(|(number, _key)| number)?,
     };
     let (addresses, _secret) = relays::resolve(config, join)?;
+    if args.output == Output::Json {
+        let cluster_id = genesis.cluster_id.to_string();
+        return print_result(serde_json::json!({ "name": genesis.name, "cluster_id": cluster_id, "number": number }));
+    }
     output::text(check_config::report(config, genesis, number, &addresses))?;
     Ok(0)
-}
-
-fn init_from_genesis(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Result<u8, Failure> {
-    genesis.check_time(&config.node.genesis).map_err(|why| Failure::Usage(format!("{why}. Nothing was created")))?;
-    data_dir::init(config, genesis, keys).map_err(in_data_dir(config))?;
-    report_created(config, genesis)?;
-    Ok(0)
-}
-
-fn init_from_join_file(args: &Args, config: &Config, file: &Path, keys: &[SignerKey]) -> Result<(), Failure> {
-    let genesis = data_dir::join(config, file, keys, args.from.as_deref()).map_err(in_data_dir(config))?;
-    report_created(config, &genesis)?;
-    Ok(())
-}
-
-fn caller(args: &Args) -> Caller {
-    if args.recovering { Caller::Recovery } else { Caller::Operator }
-}
-
-/// Attributes a failure to the setting `node.data_dir`.
-fn in_data_dir(config: &Config) -> impl Fn(Failure) -> Failure {
-    |failure| failure.at("node.data_dir", &config.node.data_dir)
 }
 
 /// Prints the result of an action that has succeeded, and returns its exit code.
 fn print_result(result: impl Display) -> Result<u8, Failure> {
     output::line(result)?;
     Ok(0)
-}
-
-fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<(), Failure> {
-    let dir = config.node.data_dir.display();
-    let node = &config.node.id;
-    // After a recovery, the cluster id is no longer the hash of block 0.
-    let cluster =
-        data_dir::joined(config)?.map_or(genesis.cluster_id, |join| join.members.identity(genesis.cluster_id));
-    output::line(format_args!(
-        "Created the data directory {dir} for node {node} of \"{}\", cluster {cluster}",
-        genesis.name
-    ))?;
-    Ok(())
 }

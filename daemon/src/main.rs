@@ -23,5 +23,13 @@ fn end_with_bankctl() {
 fn main() -> ExitCode {
     raftbankd::finish_if_interrupted();
     end_with_bankctl();
-    raftbank_service::exit("raftbankd", raftbankd::commands::run(&raftbank_args::parse::<Args>()))
+    let args = raftbank_args::parse::<Args>();
+    let result = match raftbankd::commands::run(&args) {
+        Err(failure) if args.json_failure => {
+            let json = serde_json::json!({ "failure": failure.to_string() });
+            raftbank_service::output::line(json).map(|()| failure.exit_code())
+        }
+        result => result,
+    };
+    raftbank_service::exit("raftbankd", result)
 }

@@ -5,10 +5,9 @@
 //! relay forwards nothing until a quorum has reported, because an operator may have set faults on another relay
 //! meanwhile.
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::collections::BTreeMap;
 
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{Reason, RelayProblem, RelayRefusal};
 use raftbank_wire::admission::{ClusterInfo, Hello, Roster, RosterEntry};
 use raftbank_wire::faults::Faults;
 

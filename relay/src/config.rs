@@ -1,15 +1,12 @@
 //! The relay's configuration: one TOML file. Environment variables can override every key.
 
-use raftbank_api::relay_problem::Reason;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{Reason, RelayProblem, RelayRefusal};
 use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use serde::Deserialize;
-
-use raftbank_api::relay_problem::RelayRefusal;
 
 /// A valid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

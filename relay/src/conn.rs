@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftbank_api::fencing::FencedNode;
+use raftbank_api::relay_problem::RelayRefusal;
 use raftbank_api::{ApiError, FailKind, RelayRequest};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
@@ -27,7 +28,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use crate::admin;
 use crate::hub::{Hub, SOFTWARE, Session};
-use raftbank_api::relay_problem::RelayRefusal;
 
 /// Maximum number of concurrent handshakes.
 const HANDSHAKES_MAX: usize = 64;

@@ -6,9 +6,8 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use raftbank_wire::admission::other_version;
-
 use raftbank_api::relay_problem::RelayRefusal;
+use raftbank_wire::admission::other_version;
 
 /// A node tries again at least every two seconds, so after this time it has been stopped or upgraded.
 const REMEMBERED: Duration = Duration::from_secs(10);

@@ -3,9 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Instant;
 
-use raftbank_api::{Refused, RefusedNode, printable};
-
 use raftbank_api::relay_problem::RelayRefusal;
+use raftbank_api::{Refused, RefusedNode, printable};
 
 /// Maximum number of entries. The least recently refused is evicted.
 const KEPT_MAX: usize = 16;

@@ -2,12 +2,12 @@
 //! and peak memory is measured.
 #![allow(clippy::unwrap_used, unsafe_code)]
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_api::{
     AccountsReply, Consistency, NodeReply, NodeRequest, PartitionCommand, PartitionReply, RelayReply, RelayRequest,
     StateQuery, ValueReply, Write,

@@ -245,7 +245,7 @@ pub async fn dispatch(context: &mut Context, command: BankCommand) -> Result<(),
     let Err(mut failure) = run(context, command).await else { return Ok(()) };
     if [codes::UNREACHABLE, codes::NOT_CONFIGURED].contains(&failure.code.as_str()) && context.has_found_no_cluster() {
         failure.message += "; there is no development cluster in ./raftbank-dev either";
-        let is_installed = failure.code == codes::UNREACHABLE && std::path::Path::new(deployment::config::ETC).exists();
+        let is_installed = failure.code == codes::UNREACHABLE && crate::local::host::etc().exists();
         let at = if is_installed { failure.next.len() } else { 0 };
         failure
             .next

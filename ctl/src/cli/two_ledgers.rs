@@ -7,7 +7,7 @@ use clap::ArgMatches;
 use super::{Args, BankCommand};
 use crate::failure::Failure;
 use crate::local::paths::DEV_DIR;
-use crate::local::sockets;
+use crate::local::{host, sockets};
 use crate::prompt;
 
 /// The commands that change something. The shell is among them, because it cannot ask once its commands overlap.
@@ -59,7 +59,7 @@ pub async fn confirm(args: &Args) -> Result<(), Failure> {
     if !args.is_write || args.options.names_cluster() || uses_named_relay {
         return Ok(());
     }
-    let Some(installed) = sockets::hiding_dev(Path::new("/"), Path::new("")).await else { return Ok(()) };
+    let Some(installed) = sockets::hiding_dev(host::root(), Path::new("")).await else { return Ok(()) };
     let installed = installed.iter().map(|socket| socket.to_string_lossy()).collect::<Vec<_>>().join(":");
     prompt::confirm(
         &format!("this command would use the installed ledger, but a development cluster runs in ./{DEV_DIR} too"),

@@ -1,23 +1,27 @@
 //! Diagnoses why no node responds on a socket, by inspecting this machine, and suggests the next steps.
 
-use super::other_version;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use raftbank_os::file::{parent_dir, read_prefix};
+use raftbank_member::data_dir::{has_block_0, is_format3};
+use raftbank_member::job::{Job, Task, TaskKind};
+use raftbank_os::file::read_prefix;
 use rustix::fs::{Access, FlockOperation, access, flock};
 use rustix::io::Errno;
 use tokio::net::UnixStream;
 
+use super::other_version;
+
 pub use super::absence::Absence;
 use super::files::{self, FileError, NodeFile};
 use super::paths::{NodePaths, instances};
-use super::recovery::unfinished_recovery;
 use super::unit::{self, Unit, UnitStatus};
 use super::users::{self, CurrentUser};
-use super::{command, in_time, restore};
+use super::{command, host, in_time};
 
+/// The error code for a machine whose installation, recovery or restore has not finished.
+pub const UNFINISHED: &str = "restore_unfinished";
 /// The remedy for a file system that does not respond.
 pub const CHECK_DISK: &str = "check the disk or network file system: dmesg | tail";
 /// The exception to the advice for a corruption flag.
@@ -68,7 +72,7 @@ pub async fn diagnose_at(socket: &Path, paths: Option<NodePaths>, root: &Path, l
         Err(silent) => return Absence::new("silent", silent, [CHECK_DISK]),
     };
     let unit = match &installation.paths.unit {
-        Some(unit) if root == Path::new("/") => unit::show(unit, limit / 2).await,
+        Some(unit) if root == host::root() => unit::show(unit, limit / 2).await,
         _ => UnitStatus::NoSystemd,
     };
     not_running(&installation, &unit)
@@ -90,15 +94,14 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     let paths = paths.unwrap_or_else(|| NodePaths::of_socket(socket, root));
     let Some(config) = paths.config.clone() else { return Err(unpackaged_socket(socket)) };
     let file = paths.file().map_err(|file_error| unconfigured(&config, &file_error))?;
-    // Starting the node would leave the relay and the gateway with the old cluster.
-    if let Some(remedy) = unfinished_recovery(parent_dir(&config)) {
-        let message = "bankctl cluster recover has not finished on this machine";
-        return Err(Absence::new(restore::UNFINISHED, message, [remedy]));
+    let dir = &file.node.data_dir;
+    // The usual advice would start an empty ledger, or leave the relay and the gateway with the old cluster.
+    if let Ok(Some(job)) = Job::read(dir)
+        && (job.blocks(dir) || matches!(job.task, Some(Task { kind: TaskKind::Recover(_), .. })))
+    {
+        return Err(Absence::new(UNFINISHED, job.problem(), [job.remedy(dir)]));
     }
     if let Some(why) = other_nodes(&paths, &file, root) {
-        return Err(why);
-    }
-    if let Some(why) = file.data_dir.as_ref().and_then(|dir| restore::unfinished(parent_dir(&config), dir)) {
         return Err(why);
     }
     genesis(&config, &file, &paths.check_command())?;
@@ -106,13 +109,13 @@ fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<I
     if let Some(why) = deleted_socket(&paths) {
         return Err(why);
     }
-    Ok(Installation { paths, config, is_locked: file.data_dir.as_deref().is_some_and(is_locked) })
+    Ok(Installation { paths, config, is_locked: is_locked(dir) })
 }
 
 /// The kernel still lists a socket under the path that it was bound to.
 fn deleted_socket(paths: &NodePaths) -> Option<Absence> {
     // The user may have named the socket by another path than the node.
-    let socket = paths.file().ok()?.socket.unwrap_or_else(|| paths.socket.clone());
+    let socket = paths.file().ok()?.node.socket;
     if socket.exists() {
         return None;
     }
@@ -135,7 +138,7 @@ fn is_locked(dir: &Path) -> bool {
 /// Instances share the configuration file of the plain unit, which is then not a node itself.
 fn other_nodes(paths: &NodePaths, file: &NodeFile, root: &Path) -> Option<Absence> {
     let plain = paths.unit.is_some() && paths.instance.is_none();
-    if !plain || file.data_dir.as_ref().is_some_and(|dir| dir.join("meta").exists()) {
+    if !plain || file.node.data_dir.join("meta").exists() {
         return None;
     }
     let instances = instances(root);
@@ -219,7 +222,7 @@ fn unconfigured(config: &Path, file_error: &FileError) -> Absence {
             file_error.to_string(),
             [format!("as root: chgrp raftbank {path} && chmod 0640 {path}")],
         ),
-        FileError::Invalid { .. } => {
+        FileError::Invalid(_) => {
             let next = [format!("fix the file, then validate it: raftbankd --config {path} --check-config")];
             Absence::new("bad_config", file_error.to_string(), next)
         }
@@ -228,15 +231,15 @@ fn unconfigured(config: &Path, file_error: &FileError) -> Absence {
 
 /// Checks that the configuration and the genesis file were edited, and agree.
 fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
-    if file.has_format3() {
+    if is_format3(&file.node.data_dir) {
         let next =
             ["migrate one member with raftbankd --migrate, and let the others join it (migration.md)".to_owned()];
         return Err(Absence::new("migration_required", "the data directory has format 3", next));
     }
-    if file.ignores_genesis_file() {
+    if has_block_0(&file.node.data_dir) {
         return Ok(());
     }
-    let path = &file.genesis;
+    let path = &file.node.genesis;
     let genesis = match files::genesis(path) {
         Ok(genesis) => genesis,
         Err(FileError::Denied(_)) => return Ok(()),
@@ -262,7 +265,7 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
         let message = format!("the node is not set up: {} still contains the sample salt", path.display());
         return Err(Absence::new("not_configured", message, next));
     }
-    let id = file.id.as_deref().unwrap_or("");
+    let id = file.node.id.as_str();
     if !genesis.members.iter().any(|member| member == id) {
         let members = genesis.members.join(", ");
         let message = format!("node.id = {id:?} is not a member of this cluster: the genesis file lists {members}");
@@ -277,7 +280,7 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
 
 /// Checks that the data directory is initialized and not flagged as corrupt.
 fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
-    let Some(dir) = &file.data_dir else { return Ok(()) };
+    let dir = &file.node.data_dir;
     let absent = |what: &str| {
         let message = format!("the node is configured, but its data directory {} {what}", dir.display());
         Err(Absence::new("not_initialised", message, paths.missing_data_steps(dir)))

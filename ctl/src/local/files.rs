@@ -5,7 +5,9 @@ use std::io::ErrorKind;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+pub use raftbank_member::config::NodeFile;
 use raftbank_os::file::read_text_from;
+use raftbank_service::config::Settings;
 use rustix::fs::OFlags;
 use thiserror::Error;
 use toml::{Table, Value};
@@ -14,10 +16,8 @@ use toml::{Table, Value};
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The salt in the packaged sample.
 const SAMPLE_SALT: &str = "replace me";
-/// The packaged defaults.
-const GENESIS: &str = "/etc/raftbank/genesis.toml";
+/// The packaged default.
 const SOCKET: &str = "/run/raftbank/raftbankd.sock";
-const KEY: &str = "/etc/raftbank/node.key";
 
 /// The reason why a file cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -28,46 +28,9 @@ pub enum FileError {
     /// This user may not read it.
     #[error("cannot read {}: permission denied", .0.display())]
     Denied(PathBuf),
-    /// It is unreadable or invalid.
-    #[error("{}: {what}", path.display())]
-    Invalid {
-        /// The file.
-        path: PathBuf,
-        /// The problem.
-        what: String,
-    },
-}
-
-/// The relevant keys of a node's configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NodeFile {
-    /// `node.id`.
-    pub id: Option<String>,
-    /// `node.data_dir`.
-    pub data_dir: Option<PathBuf>,
-    /// `node.genesis`.
-    pub genesis: PathBuf,
-    /// `node.key`.
-    pub key: PathBuf,
-    /// `node.socket`.
-    pub socket: Option<PathBuf>,
-    /// `relay.addresses`.
-    pub relays: Vec<String>,
-    /// `log.dir`, if it is not empty.
-    pub log_dir: Option<PathBuf>,
-}
-
-impl NodeFile {
-    /// The node joined, or was restored or migrated, so its data directory has block 0.
-    pub fn ignores_genesis_file(&self) -> bool {
-        self.data_dir.as_ref().is_some_and(|dir| ["join", "block0"].iter().any(|name| dir.join(name).exists()))
-    }
-
-    /// Whether the data directory has format 3.
-    pub fn has_format3(&self) -> bool {
-        let meta = self.data_dir.as_ref().and_then(|dir| std::fs::read(dir.join("meta")).ok());
-        meta.is_some_and(|meta| meta.starts_with(b"RAFTBANK\0\0\0\x03"))
-    }
+    /// It is unreadable or invalid. The message names it.
+    #[error("{0}")]
+    Invalid(String),
 }
 
 /// The membership in a genesis file, without its accounts.
@@ -81,7 +44,7 @@ pub struct GenesisFile {
 
 /// Reads a text file of a bounded length.
 pub fn text(path: &Path) -> Result<String, FileError> {
-    let invalid = |what: String| FileError::Invalid { path: path.to_owned(), what };
+    let invalid = |what: String| FileError::Invalid(format!("{}: {what}", path.display()));
     // Opening a pipe without a writer would block forever.
     let opened = OpenOptions::new().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open(path);
     let file = opened.map_err(|error| match error.kind() {
@@ -100,39 +63,19 @@ pub fn text(path: &Path) -> Result<String, FileError> {
 pub fn table(path: &Path) -> Result<Table, FileError> {
     text(path)?.parse().map_err(|error: toml::de::Error| {
         // Only the message: the whole error quotes the line, which may be the salt.
-        FileError::Invalid { path: path.to_owned(), what: raftbank_codec::excerpt(error.message(), 600).into_owned() }
+        FileError::Invalid(format!("{}: {}", path.display(), raftbank_codec::excerpt(error.message(), 600)))
     })
 }
 
-/// Reads a node's configuration, overridden by variables such as `RAFTBANKD_NODE__ID`.
+/// Reads a node's configuration as `raftbankd` does, overridden by variables such as `RAFTBANKD_NODE__ID`.
 pub fn node(path: &Path, environment: &[(String, String)]) -> Result<NodeFile, FileError> {
-    let mut table = table(path)?;
-    // `address` is the former name of `addresses`.
-    if let Some(Value::Table(relay)) = table.get_mut("relay")
-        && let Some(address) = relay.remove("address")
-    {
-        relay.insert("addresses".to_owned(), vec![address].into());
-    }
-    for (name, value) in environment {
-        let name = name.to_lowercase();
-        if let Some((section, key)) = name.strip_prefix("raftbankd_").and_then(|name| name.split_once("__"))
-            && let Value::Table(section) = table.entry(section).or_insert_with(|| Table::new().into())
-        {
-            let key = if key == "address" { "addresses" } else { key };
-            let value =
-                if key == "addresses" { value.split(',').collect::<Vec<_>>().into() } else { value.clone().into() };
-            section.insert(key.to_owned(), value);
-        }
-    }
-    Ok(NodeFile {
-        id: string(&table, "node", "id"),
-        data_dir: string(&table, "node", "data_dir").map(PathBuf::from),
-        genesis: string(&table, "node", "genesis").map_or(GENESIS.into(), PathBuf::from),
-        key: string(&table, "node", "key").map_or(KEY.into(), PathBuf::from),
-        socket: string(&table, "node", "socket").map(PathBuf::from),
-        relays: table.get("relay").and_then(|relay| relay.get("addresses")).map(strings).unwrap_or_default(),
-        log_dir: string(&table, "log", "dir").filter(|dir| !dir.is_empty()).map(PathBuf::from),
-    })
+    parse_node(path, &text(path)?, environment)
+}
+
+/// As [`node`], for this content of the file.
+pub fn parse_node(path: &Path, text: &str, environment: &[(String, String)]) -> Result<NodeFile, FileError> {
+    let variables: Vec<_> = environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    NodeFile::parse(path, text, &variables).map_err(|failure| FileError::Invalid(failure.to_string()))
 }
 
 /// Returns the socket in a relay's configuration.

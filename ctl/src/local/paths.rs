@@ -53,8 +53,8 @@ impl NodePaths {
 
     /// Infers the paths from a configuration file.
     pub fn of_config(config: &Path, root: &Path) -> Self {
-        let named = files::node(config, &[]).ok().and_then(|file| file.socket);
-        let socket = named.unwrap_or_else(|| root.join("run/raftbank/raftbankd.sock"));
+        let named = files::node(config, &[]).map(|file| file.node.socket);
+        let socket = named.unwrap_or_else(|_| root.join("run/raftbank/raftbankd.sock"));
         let known = Self::of_socket(&socket, root);
         if known.config.as_deref() == Some(config) {
             return known;
@@ -156,22 +156,19 @@ impl NodePaths {
 
     /// The steps to re-add a node that has lost its data directory, worded to follow "then".
     pub fn rejoin_advice(&self) -> String {
-        let (add, join) = match (&self.unit, &self.instance) {
-            // An instance may have peers on other machines, and then no bundle can set it up.
-            (_, Some(name)) => ("member add", format!("systemctl start raftbankd-join@{name}")),
-            (Some(_), None) => ("cluster add", "bankctl cluster install NAME.bundle --rebuild".to_owned()),
-            (None, None) => ("member add", "join with the file that it prints".to_owned()),
+        let steps = match self.unit {
+            Some(_) => {
+                "run bankctl cluster add on another member, and on this one: bankctl cluster install NAME.bundle \
+                        --rebuild (runbook.md, Lost or corrupt disk)"
+            }
+            None => "add it again with a join file (runbook.md, Lost or corrupt disk)",
         };
-        format!(
-            "run bankctl {add} on another member, and on this one: {join} (runbook.md, Lost or corrupt disk); if it is \
-             the only member, restore a backup"
-        )
+        format!("{steps}; if it is the only member, restore a backup")
     }
 
     /// [`NodePaths::rejoin_advice`] for a node whose old data directory is still there.
     pub fn rebuild_advice(&self) -> String {
-        let has_bundles = self.unit.is_some() && self.instance.is_none();
-        let first = if has_bundles { "" } else { "move the directory aside and keep it as evidence; then " };
+        let first = if self.unit.is_some() { "" } else { "move the directory aside and keep it as evidence; then " };
         format!("{first}{}", self.rejoin_advice())
     }
 

@@ -1,62 +1,56 @@
 //! Runs `raftbankd` for the commands that work on a data directory.
 
 use std::ffi::OsStr;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 
 use raftbank_api::FailKind;
+use serde::Deserialize;
 
 use crate::failure::Failure;
 use crate::local::command;
 use crate::output::{Out, bytes};
 
-/// Runs `raftbankd`, which prints its own results. `code` is the error code for a failure that it reports only as text.
+/// What `raftbankd --json-failure` prints.
+#[derive(Deserialize)]
+struct Reported {
+    failure: String,
+}
+
+/// Runs `raftbankd`, which prints its own results. `code` is the error code of its failure.
 pub fn run(out: Out, arguments: &[&OsStr], code: &str) -> Result<(), Failure> {
     let mut command = Command::new(command::binary("raftbankd")?);
     command.args(arguments).stdin(Stdio::inherit());
-    let (json, done) = finish(out, command, code);
+    if out.is_json() {
+        command.args(["--output=json", "--json-failure"]);
+    } else {
+        command.stdout(Stdio::inherit());
+    }
+    let (json, result) = wait(out, command, code);
     bytes(&json);
-    done
+    result
 }
 
-/// As [`run`], but returns JSON output instead of printing it.
-pub fn finish(out: Out, mut command: Command, code: &str) -> (Vec<u8>, Result<(), Failure>) {
-    command.args(["--output", if out.is_json() { "json" } else { "table" }]).stdout(stream(out));
-    wait(out, command, code)
-}
-
-fn stream(out: Out) -> Stdio {
-    if out.is_json() { Stdio::piped() } else { Stdio::inherit() }
-}
-
-/// As [`finish`], for a command whose standard output is set up already.
+/// Runs a command without a time limit, and lets it show its progress. Returns its standard output.
 pub fn wait(out: Out, mut command: Command, code: &str) -> (Vec<u8>, Result<(), Failure>) {
-    command.stderr(stream(out));
-    let output = match command.env("BANKCTL_PID", std::process::id().to_string()).output() {
-        Ok(output) => output,
-        Err(error) => {
-            let message = format!("cannot start {}: {error}", command.get_program().display());
-            return (Vec::new(), Err(Failure::internal(message)));
-        }
-    };
-    let done = exit_result(output.status).map_err(|failure| {
-        if !out.is_json() || !failure.is_printed() || !output.stdout.is_empty() {
-            return failure;
-        }
-        let text = String::from_utf8_lossy(&output.stderr);
-        // Progress lines may come first.
-        let reason = text.split_once("raftbankd: ").map_or(&*text, |(_, reason)| reason);
-        Failure::new(failure.kind, code, reason.trim())
-    });
-    (output.stdout, done)
+    command.stderr(if out.is_json() { Stdio::null() } else { Stdio::inherit() });
+    match command.env("BANKCTL_PID", std::process::id().to_string()).output() {
+        Ok(output) => match (failure(output.status.code(), &output.stdout, code), output.stdout) {
+            (Some(failure), _) if !failure.is_printed() => (Vec::new(), Err(failure)),
+            (failure, stdout) => (stdout, failure.map_or(Ok(()), Err)),
+        },
+        Err(error) => (Vec::new(), Err(Failure::internal(format!("cannot start raftbankd: {error}")))),
+    }
 }
 
 /// Maps the exit code as in docs/reference/exit-codes.md: the daemon's disk failure becomes an internal error.
-fn exit_result(status: ExitStatus) -> Result<(), Failure> {
-    Err(Failure::printed(match status.code() {
-        Some(0) => return Ok(()),
+pub fn failure(exit_code: Option<i32>, stdout: &[u8], code: &str) -> Option<Failure> {
+    let kind = match exit_code {
+        Some(0) => return None,
         Some(2) => FailKind::Usage,
         Some(6) => FailKind::Corruption,
         Some(_) => FailKind::Internal,
-        None => return Err(Failure::internal(format!("raftbankd did not finish ({status}); run the command again"))),
-    }))
+        None => return Some(Failure::internal("a signal has ended raftbankd; run the command again")),
+    };
+    let reported = serde_json::from_slice::<Reported>(stdout);
+    Some(reported.map_or_else(|_| Failure::printed(kind), |reported| Failure::new(kind, code, reported.failure)))
 }

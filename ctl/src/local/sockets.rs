@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::files;
 use super::paths::{DEV_DIR, NodePaths, instances};
 use crate::failure::Failure;
+use crate::local::host;
 
 /// How long a node with an unreadable configuration has to say its name.
 const NAME_TIMEOUT: Duration = Duration::from_secs(2);
@@ -82,7 +83,7 @@ pub fn all_nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
 pub async fn of_node(name: &str, candidates: Vec<PathBuf>) -> Result<PathBuf, Failure> {
     let mut names = Vec::new();
     for socket in candidates {
-        let mut found = NodePaths::of_socket(&socket, Path::new("/")).file().ok().and_then(|file| file.id);
+        let mut found = NodePaths::of_socket(&socket, host::root()).file().ok().map(|file| file.node.id.to_string());
         if found.is_none() {
             found = NodeClient::of_any_cluster(&socket, NAME_TIMEOUT).status().await.ok().map(|status| status.node);
         }

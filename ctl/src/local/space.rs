@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 /// raftbank-backup.service points this at its `BACKUP_DIR`.
-const BACKUP_LINK: &str = "/var/cache/raftbank-backup/directory";
-const DEFAULT_BACKUP_DIR: &str = "/var/backups/raftbank";
+const BACKUP_LINK: &str = "var/cache/raftbank-backup/directory";
+const DEFAULT_BACKUP_DIR: &str = "var/backups/raftbank";
 
 /// The bytes allocated below `dir`, and whether that is all of them.
 pub fn disk_usage(dir: &Path, deadline: Instant) -> (u64, bool) {
@@ -38,7 +38,10 @@ pub fn free_bytes(dir: &Path) -> Option<u64> {
 
 /// The backup timer's directory, and the default one, which keeps its backups when the setting changes.
 pub fn backup_directories() -> Vec<PathBuf> {
-    let mut dirs: Vec<_> = [BACKUP_LINK, DEFAULT_BACKUP_DIR].into_iter().flat_map(fs::canonicalize).collect();
+    let mut dirs: Vec<_> = [BACKUP_LINK, DEFAULT_BACKUP_DIR]
+        .into_iter()
+        .flat_map(|dir| super::host::root().join(dir).canonicalize())
+        .collect();
     dirs.dedup();
     dirs
 }

@@ -5,6 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftbank_member::job::{Job, Source, Stage, Task, TaskKind};
+
 use super::diagnosis::{Absence, OTHER_NODES, diagnose};
 use super::files;
 use super::paths::NodePaths;
@@ -118,7 +120,7 @@ fn configuration_and_unit_are_inferred_from_the_socket() {
     assert_eq!(node.unit.as_deref(), Some("raftbankd.service"));
     let named = paths("/run/raftbank/blue/raftbankd.sock");
     assert_eq!(named.config.as_deref(), Some(Path::new("/etc/raftbank/raftbankd.toml")));
-    assert!(named.rejoin_advice().contains("systemctl start raftbankd-join@blue"));
+    assert!(named.rejoin_advice().contains("bankctl cluster install"));
     assert_eq!(named.unit.as_deref(), Some("raftbankd@blue.service"));
     assert_eq!(paths("/run/raftbank/blue/other.sock").unit, None);
     assert_eq!(NodePaths::of_config(Path::new("/etc/raftbank/raftbankd.toml"), root), node);
@@ -132,17 +134,17 @@ fn unit_environment_overrides_the_file() {
     system.write("etc/raftbank/n2.env", "# more\nRAFTBANKD_RELAY__ADDRESSES=\"relay:1,relay:2\"\n");
     let paths = NodePaths::of_socket(&system.path("run/raftbank/n2/raftbankd.sock"), system.0.path());
     let file = paths.file().unwrap();
-    assert_eq!(file.id.as_deref(), Some("n2"));
-    assert_eq!(file.relays, ["relay:1", "relay:2"]);
-    assert_eq!(file.data_dir, Some(system.path("var/lib/raftbank-n2/n2")));
+    assert_eq!(file.node.id.as_str(), "n2");
+    assert_eq!(file.relay.addresses, ["relay:1", "relay:2"]);
+    assert_eq!(file.node.data_dir, system.path("var/lib/raftbank-n2/n2"));
 }
 
 #[test]
 fn shipped_samples_are_readable() {
     let etc = Path::new(env!("CARGO_MANIFEST_DIR")).join("../etc");
     let node = files::node(&etc.join("raftbankd.toml"), &[]).unwrap();
-    assert_eq!(node.id.as_deref(), Some("n1"));
-    assert!(node.relays.is_empty(), "initial members set them, and later ones get them from the join file");
+    assert_eq!(node.node.id.as_str(), "n1");
+    assert!(node.relay.addresses.is_empty(), "initial members set them, and later ones get them from the join file");
     let genesis = files::genesis(&etc.join("genesis.toml")).unwrap();
     assert!(genesis.sample_salt);
     assert_eq!(genesis.members.len(), 3);
@@ -165,7 +167,8 @@ async fn old_genesis_file_is_not_blamed_before_or_after_a_migration() {
     system.config("n1");
     system.write("etc/raftbank/genesis.toml", "salt = \"s\"\nmembers = [\"n1\"]\n");
     fs::create_dir(system.path("data")).unwrap();
-    system.write("data/meta", "RAFTBANK\0\0\0\x03");
+    // With its CRC-32.
+    fs::write(system.path("data/meta"), b"RAFTBANK\0\0\0\x03\x0a\xf5\x4b\xed").unwrap();
     assert_eq!(system.code().await, "migration_required");
     system.write("data/meta", "");
     system.write("data/block0", "");
@@ -251,18 +254,15 @@ async fn pipe_in_place_of_a_file_does_not_block() {
 #[tokio::test]
 async fn unfinished_restore_is_never_answered_with_a_new_ledger() {
     let command = "bankctl cluster install /root/n1.bundle --restore /root/backup";
-    for staged in ["data.restoring", "data/.staging"] {
+    let task = Task { command: command.to_owned(), replaces: false, kind: TaskKind::Install([1; 32]) };
+    for (task, remedy) in [(None, "repeat it"), (Some(task), command)] {
         let system = System::new();
         system.config("n1");
         system.genesis("Zm9v");
-        fs::create_dir_all(system.path(staged)).unwrap();
+        Job { source: Source::Backup, stage: Stage::Building, task }.write(&system.path("data")).unwrap();
         let why = system.why().await;
         assert_eq!(why.code, "restore_unfinished", "{why:?}");
-        assert!(!why.next.concat().contains("--init"), "{why:?}");
-        fs::remove_dir(system.path(staged)).unwrap();
-        system.write("etc/raftbank/unfinished-restore", command);
-        assert!(matches!(&system.why().await.next[..], [only] if only.ends_with(command)));
-        fs::create_dir_all(system.path("data")).unwrap();
+        assert!(matches!(&why.next[..], [only] if only.contains(remedy) && !only.contains("--init")), "{why:?}");
         system.write("data/meta", "");
         assert_eq!(system.code().await, "not_started");
     }

@@ -95,7 +95,7 @@ pub enum UnitStatus {
 /// Queries a unit's state.
 pub async fn show(name: &str, limit: Duration) -> UnitStatus {
     // As sd_booted(3).
-    if !Path::new("/run/systemd/system").is_dir() {
+    if !super::host::root().join("run/systemd/system").is_dir() {
         return UnitStatus::NoSystemd;
     }
     let Some(systemctl) = command::in_path("systemctl") else { return UnitStatus::NoSystemd };
@@ -167,8 +167,8 @@ fn meaning(exit_code: u8, rejoin_advice: &str) -> Option<(&'static str, String)>
         6 => (
             "corruption detected; keep the data directory as evidence",
             format!(
-                "check the log: journalctl -u UNIT -n 20. Unless bankctl doctor advises --repair, move the data directory \
-                 aside, then {rejoin_advice}"
+                "check the log: journalctl -u UNIT -n 20. Unless bankctl doctor advises --repair, \
+                 {rejoin_advice}"
             ),
         ),
         7 => (

@@ -1,5 +1,7 @@
 //! Requests, times and sizes in words.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use raftbank_api::{ApiError, HELD_ROWS_MAX};
 use raftbank_client::text::visible;
 use raftbank_client::words::{counted, duration};
@@ -8,7 +10,6 @@ use raftbank_ledger::{
     Account, AccountState, Asset, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata,
     Operation, Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A request's or a step's verb as the commands name it. The chain, JSON and CSV keep the released names.
 pub fn verb(recorded: &str) -> &str {

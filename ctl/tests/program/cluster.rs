@@ -25,11 +25,11 @@ fn members(count: usize) -> String {
 fn each_of_one_to_seven_members_gets_a_private_bundle_with_only_its_own_key() {
     let dir = tempfile::tempdir().unwrap();
     let mut secrets = BTreeSet::new();
-    for (count, relays) in [(1, 1), (2, 2), (3, 2), (4, 2), (5, 3), (6, 3), (7, 4)] {
+    for count in 1..=7 {
         let (result, warnings) = cluster(dir.path(), &format!("new bank{count} {} --asset EUR", members(count)));
         assert_eq!(warnings.contains("even number"), count % 2 == 0, "{warnings}");
         let listed = result["members"].as_array().unwrap();
-        assert_eq!((listed.len(), listed.iter().filter(|member| member["relay"] == true).count()), (count, relays));
+        assert_eq!((listed.len(), listed.iter().filter(|member| member["relay"] == true).count()), (count, count));
         assert!(result["next"].to_string().contains(&format!("rm bank{count}/*.bundle")));
 
         let paths = listed.iter().map(|member| dir.path().join(member["bundle"].as_str().unwrap()));

@@ -108,7 +108,7 @@ impl GenesisBlock {
             let members = self.names();
             Failure::Usage(format!(
                 "node.id = \"{id}\" is not an initial member of this cluster: the genesis file lists {members}. To \
-                 add it, get a join file by running `bankctl member add` on an existing member"
+                 add it, run `bankctl cluster add` on an existing member"
             ))
         })
     }

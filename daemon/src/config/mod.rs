@@ -8,14 +8,13 @@ pub mod genesis;
 pub mod node_key;
 pub mod relays;
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use raftbank_api::relay_list::{LISTED_MAX, check_address};
 use raftbank_consensus::Timers as Ticks;
-use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, NodeName};
-use raftbank_service::config::{Settings, check_socket, list};
-use raftbank_service::log::Level;
+use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX};
+use raftbank_member::config::{Log, Node, NodeFile, Relay};
+use raftbank_service::config::{Settings, check_socket};
 use raftbank_store::Limits;
 use serde::Deserialize;
 
@@ -95,46 +94,6 @@ impl Storage {
     }
 }
 
-/// `[node]`
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Node {
-    /// This node's name in the genesis file.
-    pub id: NodeName,
-    /// The data directory.
-    pub data_dir: PathBuf,
-    /// The genesis file. A member that was added later needs none.
-    #[serde(default = "default_genesis")]
-    pub genesis: PathBuf,
-    /// The file with this node's private key.
-    #[serde(default = "default_key")]
-    pub key: PathBuf,
-    /// The Unix socket for `bankctl`.
-    #[serde(default = "default_socket")]
-    pub socket: PathBuf,
-    /// The local users that may name the author of a request.
-    #[serde(default, deserialize_with = "list")]
-    pub gateways: Vec<String>,
-}
-
-/// `[relay]`
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Relay {
-    /// `host:port` of relays that are tried beside the cluster's. If empty, the join file's are used.
-    #[serde(default, deserialize_with = "list")]
-    pub addresses: Vec<String>,
-    /// The file with the secret that relays and nodes share.
-    #[serde(default = "default_secret")]
-    pub secret: PathBuf,
-}
-
-impl Default for Relay {
-    fn default() -> Self {
-        Self { addresses: Vec::new(), secret: default_secret() }
-    }
-}
-
 /// `[timers]`, in milliseconds.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -165,34 +124,6 @@ pub struct Batch {
 pub struct Checkpoints {
     /// The interval between checkpoints, in milliseconds; 0 disables them.
     pub interval_ms: u64,
-}
-
-/// `[log]`
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Log {
-    /// `error`, `warn`, `info`, `debug`, `trace` or `off`.
-    pub level: Level,
-    /// The directory of the rotated log files. If empty, logs go only to standard error.
-    pub dir: PathBuf,
-    /// Log each block with its payments, and keep routine messages off standard error.
-    pub blocks: bool,
-}
-
-fn default_genesis() -> PathBuf {
-    PathBuf::from("/etc/raftbank/genesis.toml")
-}
-
-fn default_key() -> PathBuf {
-    PathBuf::from("/etc/raftbank/node.key")
-}
-
-fn default_secret() -> PathBuf {
-    PathBuf::from("/etc/raftbank/relay.secret")
-}
-
-fn default_socket() -> PathBuf {
-    PathBuf::from("/run/raftbank/raftbankd.sock")
 }
 
 impl Default for Timers {
@@ -231,8 +162,8 @@ impl Timers {
 }
 
 impl Settings for Config {
-    const PREFIX: &'static str = "RAFTBANKD";
-    const RENAMED: &'static [(&'static str, &'static str, &'static str)] = &[("relay", "address", "addresses")];
+    const PREFIX: &'static str = NodeFile::PREFIX;
+    const RENAMED: &'static [(&'static str, &'static str, &'static str)] = NodeFile::RENAMED;
 
     fn check(&self) -> Result<(), String> {
         let Node { data_dir, genesis, key, .. } = &self.node;

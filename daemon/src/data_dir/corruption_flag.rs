@@ -48,8 +48,8 @@ fn explain(reason: &str, data_dir: &Path) -> String {
         _ => format!(
             "a previous run of this node stopped on corruption, which is still unresolved: {reason} Compare with \
              the other nodes first (`bankctl verify` on each, `raftbankd --verify {dir}` here). If this node is the \
-             corrupt one, move {dir} aside (it can be deleted once the node has caught up) and re-add the node by \
-             running `bankctl member add` on another member. If it is the only member, restore a backup."
+             corrupt one, add it again with `bankctl cluster add` on another member; `bankctl cluster install --rebuild` \
+             then sets {dir} aside. If it is the only member, run `bankctl cluster recover --from-backup`."
         ),
     }
 }
@@ -114,8 +114,8 @@ mod tests {
         assert_eq!(failure.exit_code(), 6);
         let text = failure.to_string();
         assert!(text.contains("block 7 is not what this node computed."), "{text}");
-        assert!(text.contains("bankctl member add"), "{text}");
-        assert!(text.contains("restore a backup"), "{text}");
+        assert!(text.contains("bankctl cluster add"), "{text}");
+        assert!(text.contains("--from-backup"), "{text}");
         assert!(!text.contains("something later"), "{text}");
         assert!(read(dir.path()).expect("readable").is_some());
     }

@@ -5,10 +5,8 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, chown, lchown};
 use std::path::Path;
 
-use raftbank_backup::Staged;
+use raftbank_member::data_dir::{LOST_AND_FOUND, META, lacks_ledger};
 use raftbank_service::Failure;
-
-use super::LOST_AND_FOUND;
 
 const ROOT: u32 = 0;
 
@@ -22,19 +20,22 @@ pub enum DataOwner {
 }
 
 impl DataOwner {
-    /// An existing ledger keeps its owner, even if that is root. A new one goes to the owner of `dir`, or else to the
-    /// owner of its parent, because a fresh volume belongs to root.
+    /// An existing ledger keeps its owner, even if that is root.
     pub fn of(dir: &Path) -> Self {
+        // A volume may belong to root, and let the service write through its group.
+        if lacks_ledger(dir) { Self::of_new(dir) } else { Self::of_either(dir, &dir.join(META)) }
+    }
+
+    /// A new ledger goes to the owner of `dir`, or else to the owner of its parent, because a fresh volume belongs to root.
+    pub fn of_new(dir: &Path) -> Self {
+        Self::of_either(dir, raftbank_os::file::parent_dir(dir))
+    }
+
+    fn of_either(dir: &Path, second_choice: &Path) -> Self {
         if !rustix::process::geteuid().is_root() {
             return Self::Caller;
         }
-        let second_choice = if Staged::lacks_ledger(dir) {
-            raftbank_os::file::parent_dir(dir).to_owned()
-        } else {
-            // A volume may belong to root, and let the service write through its group.
-            dir.join("meta")
-        };
-        for path in [dir, &second_choice] {
+        for path in [dir, second_choice] {
             // If the path is unusable and not just missing, the tool itself reports why.
             if let Ok(file) = fs::metadata(path)
                 && file.uid() != ROOT
@@ -55,7 +56,13 @@ impl DataOwner {
 
     /// Gives a new data directory to this user, with its contents. `dir` may be a link.
     pub fn hand_over(self, dir: &Path) -> Result<(), Failure> {
-        self.chown_new(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))
+        self.hand_over_directory(dir)?;
+        self.hand_over_contents(dir)
+    }
+
+    /// [`DataOwner::hand_over`], but the contents stay as they are.
+    pub fn hand_over_directory(self, dir: &Path) -> Result<(), Failure> {
+        self.chown_directory(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))
     }
 
     /// [`DataOwner::hand_over`], but the directory itself stays as it is.
@@ -63,13 +70,13 @@ impl DataOwner {
         self.chown_contents(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))
     }
 
-    pub(super) fn chown_new(self, dir: &Path) -> io::Result<()> {
+    fn chown_directory(self, dir: &Path) -> io::Result<()> {
         if let Self::Service { uid, gid } = self
             && is_roots(&fs::metadata(dir)?)
         {
             chown(dir, Some(uid), Some(gid))?;
         }
-        self.chown_contents(dir)
+        Ok(())
     }
 
     fn chown_contents(self, dir: &Path) -> io::Result<()> {

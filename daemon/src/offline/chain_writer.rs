@@ -59,7 +59,7 @@ impl ChainWriter {
     }
 
     /// The directory that is being written.
-    pub(super) fn dir(&self) -> &Path {
+    pub(crate) fn dir(&self) -> &Path {
         &self.dir
     }
 

@@ -4,12 +4,11 @@
 //! their beacons, which name their role and term. It sends them no message, so it neither votes nor acknowledges, and
 //! they go on counting the member as down.
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftbank_api::consensus::Standing;
-use raftbank_api::relay_problem::is_delisted;
+use raftbank_api::relay_problem::{Reason, RelayRefusal, is_delisted};
 use raftbank_api::survivor::{self, LogEnd};
 use raftbank_api::{NodeRole, RelayConnection};
 use raftbank_channel::{Channels, Identity};

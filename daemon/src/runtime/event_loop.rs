@@ -45,7 +45,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(1);
 fn with_remedy(problem: &str) -> String {
     format!(
         "verification found corruption: {problem}. Compare with the other nodes: run `bankctl verify` on each. If \
-         only this node is corrupt, keep its data directory as evidence and re-add the node (`bankctl member add`)"
+         only this node is corrupt, keep its data directory as evidence and re-add the node (`bankctl cluster add`)"
     )
 }
 
@@ -74,6 +74,7 @@ pub async fn run(runtime: Runtime, driver: Driver) -> (Result<NodeExit, Failure>
         known_version: 0,
         paused_since: None,
         is_out_of_space: false,
+        is_short_of_space: false,
     };
     let result = event_loop.run().await;
     event_loop.log_notices().await;
@@ -94,6 +95,7 @@ struct EventLoop {
     paused_since: Option<Instant>,
     /// What the node was last told about its disk space.
     is_out_of_space: bool,
+    is_short_of_space: bool,
 }
 
 /// The reason for a wakeup.
@@ -313,9 +315,11 @@ impl EventLoop {
         // In this order, a probe is answered with the space that was measured for it.
         let durable = self.runtime.disk.durable();
         let is_out_of_space = self.runtime.space.is_out_of_space();
-        if is_out_of_space != self.is_out_of_space {
+        let is_short = self.runtime.space.is_short();
+        if (is_out_of_space, is_short) != (self.is_out_of_space, self.is_short_of_space) {
+            self.is_short_of_space = is_short;
             self.is_out_of_space = is_out_of_space;
-            self.driver.push(Event::DiskSpace { is_out_of_space });
+            self.driver.push(Event::DiskSpace { is_out_of_space, is_short });
         }
         self.driver.synced(durable);
         if let Some(event) = self.runtime.lookups.flushed().map_err(of_store)? {

@@ -1,10 +1,10 @@
 //! Performs the node's decisions about copies and forks: stores them, and keeps the relays informed.
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_node::{Event, Fork, Node};
 use raftbank_service::Failure;
 use raftbank_wire::link::LinkEvent;

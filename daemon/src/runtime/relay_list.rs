@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
-use raftbank_api::relay_list::{LISTED_MAX, SEEDS_MAX};
+use raftbank_api::relay_list::LISTED_MAX;
 use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_api::{ApiError, FailKind, Finding, NodeReply, RelayConnection, RelayListRequest};
 use raftbank_consensus::NodeId;
@@ -118,7 +118,7 @@ impl Relays {
         let reply = self.policy.reply();
         let mut addresses: Vec<String> = reply.list.relays.iter().map(|relay| relay.address.clone()).collect();
         addresses.sort_by_key(|address| !reply.up.contains(address));
-        addresses.truncate(SEEDS_MAX);
+        addresses.truncate(raftbank_proofs::Join::RELAYS_MAX);
         addresses
     }
 

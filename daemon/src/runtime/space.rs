@@ -17,18 +17,25 @@ pub struct SpaceMonitor {
     data_dir: PathBuf,
     finding: Arc<Mutex<Option<Finding>>>,
     is_out_of_space: Arc<AtomicBool>,
+    is_short: Arc<AtomicBool>,
 }
 
 impl SpaceMonitor {
     /// Reports enough space until the first measurement.
     pub fn new(data_dir: &Path) -> Self {
-        Self { data_dir: data_dir.to_owned(), finding: Arc::default(), is_out_of_space: Arc::default() }
+        Self {
+            data_dir: data_dir.to_owned(),
+            finding: Arc::default(),
+            is_out_of_space: Arc::default(),
+            is_short: Arc::default(),
+        }
     }
 
     /// Reads the disk. It holds no lock meanwhile, because the disk may hang.
     pub fn measure(&self) {
         let shortage = shortage(&self.data_dir);
         let is_out_of_space = shortage.as_ref().is_some_and(|finding| finding.level == Level::Problem);
+        self.is_short.store(shortage.is_some(), Ordering::Release);
         let found = missing_directory(&self.data_dir).or(shortage);
         let mut finding = self.finding.lock().unwrap_or_else(PoisonError::into_inner);
         *finding = found;
@@ -43,6 +50,11 @@ impl SpaceMonitor {
     /// Returns whether the node lacks the bytes or the inodes to restart.
     pub fn is_out_of_space(&self) -> bool {
         self.is_out_of_space.load(Ordering::Acquire)
+    }
+
+    /// Returns whether the disk will soon be full, or is.
+    pub fn is_short(&self) -> bool {
+        self.is_short.load(Ordering::Acquire)
     }
 }
 

@@ -24,7 +24,7 @@ use crate::SOFTWARE;
 use crate::args::Args;
 use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
-use crate::data_dir::{corruption_flag, memberships};
+use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
 use crate::runtime::{WORKER_EVENTS_MAX, WorkerEvent, story};
 
@@ -73,7 +73,8 @@ fn open_and_run(args: &Args, config: &Config, start: NodeIdentity, logging: &Log
     if let Some(note) = node_key::restrict_mode(&config.node.key) {
         tracing::warn!("{note}");
     }
-    if let Err(warning) = memberships::record(config, start.genesis.cluster_id, start.join.as_ref()) {
+    if let Err(warning) = raftbank_member::history::record(&config.node, start.genesis.cluster_id, start.join.as_ref())
+    {
         tracing::warn!("{warning}");
     }
     let joined = start.join.map(|join| join.members);

@@ -2,7 +2,6 @@
 
 mod writes;
 
-use raftbank_client::Consistency;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use futures_util::future::BoxFuture;
 use raftbank_client::ledger::{Account, Author, Block, Pending, RequestId};
-use raftbank_client::{ApiError, Found, NodeClient};
+use raftbank_client::{ApiError, Consistency, Found, NodeClient};
 
 use crate::access_log;
 use crate::app::App;

@@ -1,9 +1,9 @@
 //! A node's part in consensus.
 
-use crate::member_health::LeaderReport;
 use serde::{Deserialize, Serialize};
 
 use crate::NodeRole;
+use crate::member_health::LeaderReport;
 
 /// The number of records in [`ConsensusView::log`], unless the log is shorter.
 pub const LOG_RECORDS_MAX: u64 = 8;

@@ -9,10 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::RelayConnection;
 
-/// The most relays in a list or a configuration. Seven voters need four, and more while members are replaced.
+/// The most relays in a list or a configuration. Members beyond that run none.
 pub const LISTED_MAX: usize = 8;
-/// The most relays that `bankctl` writes into a configuration, a bundle or a join file. The node learns the rest.
-pub const SEEDS_MAX: usize = 3;
 /// The error code for an edit of a list that has changed since it was read.
 pub const RELAYS_CHANGED: &str = "relays_changed";
 /// The finding that a member may still depend on a relay that the cluster is leaving.

@@ -1,8 +1,8 @@
 //! A node's role and its view of the cluster.
 
-use crate::consensus::ConsensusView;
 use serde::{Deserialize, Serialize};
 
+use crate::consensus::ConsensusView;
 use crate::{Finding, RelayConnection};
 
 /// A node's role in the current term.

@@ -13,7 +13,6 @@ mod manifest;
 mod partial;
 mod prune;
 mod set;
-mod staged;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -26,6 +25,5 @@ pub use error::Error;
 pub use manifest::Manifest;
 pub use prune::{Surplus, mark_damaged, prune, surplus, verify_kept};
 pub use set::{backups, claimed_height};
-pub use staged::Staged;
 pub use survey::{Mark, Survey};
 pub use writer::{CHUNK_BYTES, Writer};

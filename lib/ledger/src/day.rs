@@ -1,7 +1,8 @@
 //! Days, for the value dates of payments.
 
-use serde::{Deserialize, Serialize};
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use crate::bytes::{DecodeError, Reader};
 

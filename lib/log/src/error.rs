@@ -1,14 +1,13 @@
 //! Store errors, classified by how the process must react.
 
+use std::io;
+use std::path::{Path, PathBuf};
+
 use crate::format::{FORMAT, FORMAT_MIN};
-use std::{
-    io,
-    path::{Path, PathBuf},
-};
 
 /// The remedy that every corruption error gives.
 const REJOIN_ADVICE: &str = "keep the directory as evidence. If the other members still have a quorum, rebuild this node, \
-     starting with `bankctl cluster add` on one of them (or `bankctl member add`, without the package). Otherwise run \
+     starting with `bankctl cluster add` on one of them. Otherwise run \
      `bankctl cluster recover` on a member that is intact, or restore a backup if none is (runbook.md, Lost or corrupt \
      disk)";
 
@@ -36,7 +35,7 @@ pub enum StoreError {
     #[error(
         "the data directory {} has format {found}, but this program reads formats {FORMAT_MIN} to {FORMAT}: it was \
          written by {} version of raftbank. Run that version, or move the directory aside and re-add this node \
-         (`bankctl member add` with its name); the directory was not modified",
+         (`bankctl cluster add` with its name); the directory was not modified",
         dir.display(), if *found > FORMAT { "a newer" } else { "an older" }
     )]
     Format {
@@ -159,6 +158,6 @@ mod tests {
         assert_eq!(StoreError::io("writing", &dir, full).exit_code(), 7);
         let corrupt = StoreError::corrupt("record 3 is unreadable");
         assert_eq!(corrupt.exit_code(), 6);
-        assert!(corrupt.to_string().contains("bankctl member add"));
+        assert!(corrupt.to_string().contains("bankctl cluster add"));
     }
 }

@@ -53,6 +53,7 @@ pub(crate) struct Context {
     has_stopped: bool,
     is_verbose: bool,
     is_out_of_space: bool,
+    is_short_of_space: bool,
     /// The estimate of consensus, as of the last tick.
     round_trip_ticks: u32,
     actions: Vec<Action>,
@@ -91,6 +92,7 @@ impl Context {
             has_stopped: false,
             is_verbose: false,
             is_out_of_space: false,
+            is_short_of_space: false,
             round_trip_ticks: 0,
             actions: Vec::new(),
             peer_responses: Vec::new(),
@@ -327,6 +329,7 @@ impl Context {
             members: self.members.version(),
             unheard: unheard.iter().map(|voter| voter.0).collect(),
             is_out_of_space: self.is_out_of_space,
+            is_short_of_space: self.is_short_of_space,
         };
         self.send(to, Body::Beacon(Box::new(beacon)));
     }
@@ -336,7 +339,8 @@ impl Context {
         self.is_out_of_space
     }
 
-    pub fn set_out_of_space(&mut self, is_out_of_space: bool) {
+    pub fn set_space(&mut self, is_out_of_space: bool, is_short: bool) {
+        self.is_short_of_space = is_short;
         self.is_out_of_space = is_out_of_space;
     }
 

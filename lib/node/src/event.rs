@@ -83,6 +83,8 @@ pub enum Event {
     DiskSpace {
         /// Whether space is lacking now.
         is_out_of_space: bool,
+        /// Whether it has so little that its operator should act.
+        is_short: bool,
     },
     /// The result of `Action::Load`.
     Loaded {

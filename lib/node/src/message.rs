@@ -185,6 +185,8 @@ pub struct Beacon {
     pub unheard: Vec<u16>,
     /// Whether it lacks the disk space to go on or to restart.
     pub is_out_of_space: bool,
+    /// Whether its disk will soon be full, or is.
+    pub is_short_of_space: bool,
 }
 
 /// What a node tells a peer about its chain. A size is a number of blocks.
@@ -372,7 +374,7 @@ impl DropReason {
                 "other_incarnation",
                 "it restarted with a different data directory",
                 "check that the disk with its data directory is mounted. If the directory is lost, stop the node, \
-                 move its current directory aside, and re-add it by running `bankctl member add` on another member \
+                 and add it again with `bankctl cluster add` on another member \
                  (runbook.md, Lost or corrupt disk)",
             ),
         }

@@ -59,7 +59,7 @@ impl Node {
             }
             Event::Synced { group } => self.synced(group),
             Event::StoreBusy { age_ms } => self.disk.store_busy(age_ms, &self.cx),
-            Event::DiskSpace { is_out_of_space } => self.space_changed(is_out_of_space),
+            Event::DiskSpace { is_out_of_space, is_short } => self.space_changed(is_out_of_space, is_short),
             Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
             Event::RootRead { peer, size, root } => self.root_read(peer, size, root),
             Event::Fetched { job, fetched } => self.fetched(job, fetched),

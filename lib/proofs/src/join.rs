@@ -13,7 +13,6 @@ use crate::text::{self, Lines, base64, unbase64};
 const WHAT: &str = "the join file";
 /// The maximum size of a join file. The genesis block can have many accounts.
 pub const JOIN_BYTES_MAX: usize = 16 << 20;
-const RELAYS_MAX: usize = 3;
 
 /// A join file.
 #[derive(Clone, PartialEq, Eq)]
@@ -35,6 +34,9 @@ pub struct Join {
 }
 
 impl Join {
+    /// The most relays that a join file lists. The node learns the others.
+    pub const RELAYS_MAX: usize = 3;
+
     /// Reads a join file.
     ///
     /// # Errors
@@ -53,7 +55,7 @@ impl Join {
         let number = text::decimal(WHAT, lines.field("number")?)?;
         let mut relays = Vec::new();
         while let Some(relay) = lines.optional_field("relay")? {
-            if relays.len() == RELAYS_MAX {
+            if relays.len() == Self::RELAYS_MAX {
                 return Err(invalid(&"it lists too many relays"));
             }
             relays.push(relay.to_owned());

@@ -66,7 +66,7 @@ impl Fault {
             }
             Self::Failed => {
                 "; the disk failed: check the kernel log (dmesg), repair or replace the disk, then restart the node; \
-                 if its data directory is lost, rejoin it with `bankctl member add`"
+                 if its data directory is lost, add it again with `bankctl cluster add`"
             }
             Self::Descriptors => {
                 "; out of file descriptors: raise the limit with LimitNOFILE= in the unit or with `ulimit -n`"
@@ -109,12 +109,16 @@ pub(crate) fn diagnose(key: &str, path: &Path, what: &str, error: &io::Error) ->
     }
 }
 
-/// Returns advice if the file system of `path` has free space but no free inodes.
+/// Whether the file system of `path` has free space but no free inodes.
+pub fn lacks_inodes(path: &Path) -> bool {
+    let stats = path.ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok());
+    // File systems that allocate inodes on demand report a total of zero.
+    stats.is_some_and(|stats| stats.f_files > 0 && stats.f_favail < INODES_MIN && stats.f_bavail > 0)
+}
+
 fn inode_advice(path: &Path) -> Option<String> {
     let existing = path.ancestors().find(|dir| dir.exists())?;
-    let stats = rustix::fs::statvfs(existing).ok()?;
-    // File systems that allocate inodes on demand report a total of zero.
-    (stats.f_files > 0 && stats.f_favail < INODES_MIN && stats.f_bavail > 0).then(|| {
+    lacks_inodes(path).then(|| {
         format!(
             "the file system has free space but almost no inodes left (see `df -i {}`): remove files, most likely \
              many small ones, then restart the node; no acknowledged data is lost",

@@ -1,17 +1,17 @@
 //! A corrupted data directory is either rejected with exit code 6 and a remedy, or provably intact. It never causes a
 //! panic or a silent loss.
 
-use crate::common::{self, ModelLog, tamper};
+use std::fs;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
 use raftbank_consensus::{Entry, HardState, NodeId, Record, Write};
 use raftbank_ledger::{Block, Hash};
 use raftbank_store::{Batch, Meta, Opened, Reader, SledReader, SledStore, Store, StoreError};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
-use std::{
-    fs,
-    os::unix::fs::FileExt,
-    path::{Path, PathBuf},
-};
+
+use crate::common::{self, ModelLog, tamper};
 
 /// Creates a cleanly stopped directory with 30 records of terms 1 and 2, of which 25 are applied.
 fn populate(dir: &Path) -> ModelLog {
@@ -59,7 +59,7 @@ fn corrupt(dir: &Path) -> String {
         Err(error) => {
             assert_eq!(error.exit_code(), 6, "{error}");
             let text = error.to_string();
-            assert!(text.contains("bankctl member add"), "{text}");
+            assert!(text.contains("bankctl cluster add"), "{text}");
             text
         }
     }

@@ -1,15 +1,15 @@
 //! Sealed ranges: reading across them, and detecting their corruption.
 
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+
+use raftbank_consensus::{HardState, Index, NodeId, Write};
+use raftbank_store::{Limits, Reader, Salvage, SledStore, Store, StoreError};
+
 use crate::aged::{self, SMALL};
 use crate::common;
 use crate::syscalls::{self, Op};
-use raftbank_consensus::{HardState, Index, NodeId, Write};
-use raftbank_store::{Limits, Reader, Salvage, SledStore, Store, StoreError};
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::mpsc,
-};
 
 const LAST: Index = 24;
 

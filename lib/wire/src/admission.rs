@@ -13,11 +13,11 @@
 //! Each message is one frame. The frames that the relay forwards afterwards are encrypted end to end: see
 //! `raftbank-channel`.
 
-use raftbank_api::fencing::FenceCause;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use raftbank_api::fencing::FenceCause;
 use raftbank_api::relay_problem::{RelayProblem, RelayRefusal};
 use raftbank_codec::{decode, encode};
 use serde::{Deserialize, Serialize};

@@ -2,6 +2,7 @@
 //!
 //! Each `respell_…` decodes bytes and encodes the result again, or returns `None` if they are rejected.
 
+use raftbank_api::{Daemon, Question};
 use raftbank_codec::encode;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -10,7 +11,6 @@ use crate::control::Control;
 use crate::envelope::{LAST, MORE, parse_reply, parse_request};
 use crate::frame::{Frame, REPLY_BYTES_MAX, REQUEST_BYTES_MAX};
 use crate::hello::{ClientHello, Greeting, ServerHello, parse, spell};
-use raftbank_api::{Daemon, Question};
 
 fn respell<T: Serialize + DeserializeOwned>(bytes: &[u8], limit: u32) -> Option<Vec<u8>> {
     raftbank_codec::decode::<T>(bytes, limit.into()).ok().map(|value| encode(&value))

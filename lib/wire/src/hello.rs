@@ -6,6 +6,7 @@
 use std::io;
 use std::time::Duration;
 
+use raftbank_api::Daemon;
 use raftbank_codec::{decode, encode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,6 @@ use tokio::time::timeout;
 
 use crate::PROTOCOL_VERSION;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, ReadTimeouts, read_frame};
-use raftbank_api::Daemon;
 
 /// The patience that a node announces is this many of its longest election timeouts.
 pub const PATIENCE_ELECTIONS: u64 = 3;

@@ -4,10 +4,9 @@
 //! that have met it. So nodes tell their relays which members they have met ([`Control::Known`]), and a relay repeats
 //! that to whoever holds such a member's key. An inquiry is never admitted, so it changes nothing in the cluster.
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::time::Duration;
 
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{Reason, RelayProblem, RelayRefusal};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -56,6 +55,19 @@ pub enum Verdict {
 }
 
 impl Inquiry {
+    /// Asks several relays together, because each machine that is down may cost a timeout.
+    pub async fn ask_all<A: ToString + Send + 'static>(
+        &self,
+        relays: impl IntoIterator<Item = A>,
+    ) -> Vec<(Verdict, A)> {
+        let mut inquiries = JoinSet::new();
+        for relay in relays {
+            let (inquiry, address) = (self.clone(), relay.to_string());
+            inquiries.spawn(async move { (inquiry.ask(&address).await, relay) });
+        }
+        inquiries.join_all().await
+    }
+
     /// Asks the relay at `address`.
     pub async fn ask(&self, address: &str) -> Verdict {
         let mut stream = match Dialer::new(address).connect(STEP_TIMEOUT).await {

@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_api::RelayConnection;
+use raftbank_api::fencing::FenceCause;
+use raftbank_api::relay_list::LinkState;
 use tokio::sync::mpsc;
 
 use crate::admission::{Hello, Roster};
@@ -16,9 +19,6 @@ use crate::control::Control;
 use crate::copies::{Copies, HeldCopy};
 use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
-use raftbank_api::RelayConnection;
-use raftbank_api::fencing::FenceCause;
-use raftbank_api::relay_list::LinkState;
 
 /// The most undelivered events of all links. Then reading stops.
 const EVENTS_MAX: usize = 512;

@@ -1,12 +1,11 @@
 //! Copies of a member: telling a duplicate who has its place, and telling the cluster about a fenced node.
 
 use raftbank_api::fencing::{FencedNode, Incumbent};
-use raftbank_api::relay_problem::Reason;
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_wire::admission::Hello;
 use raftbank_wire::control::{self, Control};
 
 use super::{Hub, HubState, Session};
-use raftbank_api::relay_problem::RelayRefusal;
 
 impl Hub {
     /// Builds the refusal for a member whose existing connection has just answered a probe.

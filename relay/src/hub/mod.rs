@@ -3,13 +3,13 @@
 mod copies;
 mod unconfirmed;
 
-use raftbank_api::relay_problem::RelayRefusal;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use raftbank_api::fencing::Incumbent;
+use raftbank_api::relay_problem::RelayRefusal;
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayStatusReply};
 use raftbank_os::time::now_ms;
 use raftbank_service::watchdog::Watchdog;

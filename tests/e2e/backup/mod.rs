@@ -153,7 +153,6 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
         assert!(fails(&ctl, 6, &line).1.contains(name));
     }
     assert!(!cluster.data(0).exists());
-    assert!(!cluster.data(0).with_extension("data.restoring").exists());
     fs::write(&chunk, content).unwrap();
 
     fs::create_dir_all(cluster.data(0).join("photos")).unwrap();

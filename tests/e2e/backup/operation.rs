@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use raftbank_member::job::{Job, Source, Stage};
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{Ctl, eventually};
@@ -177,7 +178,7 @@ async fn a_drill_changes_nothing_and_damage_stops_only_what_needs_it() {
     assert_eq!(json(&format!("--to {time}"))["height"], kept);
     let (_, message) = fails(&ctl, 6, &restore(&cluster, "b --keys keys.txt"));
     // As a killed restore leaves it.
-    fs::create_dir(cluster.data(0).with_extension("data.restoring")).unwrap();
+    Job { source: Source::Backup, stage: Stage::Building, task: None }.write(&cluster.data(0)).unwrap();
     let config = cluster.config(0);
     for flags in [&["--init"][..], &[]] {
         let output = Command::new(program("raftbankd").unwrap()).arg("--config").arg(&config).args(flags).output();

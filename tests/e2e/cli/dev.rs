@@ -352,8 +352,9 @@ fn first_start_resumes_after_a_kill_while_creating_data_directories() {
     for node in ["n1", "n2"] {
         std::fs::create_dir(bank.join(node)).unwrap();
     }
+    std::fs::create_dir_all(bank.join("n2/.staging/new")).unwrap();
     for file in ["creating", "meta"] {
-        std::fs::write(bank.join("n2").join(file), "").unwrap();
+        std::fs::write(bank.join("n2/.staging/new").join(file), "").unwrap();
     }
     let up = DevUp::start(&bank, &flags).unwrap();
     eventually("it is healthy", || dev(&up, &["health"]) == Some(0));

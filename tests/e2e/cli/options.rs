@@ -62,10 +62,11 @@ bankctl holds: local
 bankctl show paid: local
 bankctl cluster new bank n1=a: asset engine time-zone expires-in
 bankctl cluster install n1.bundle: nat rebuild restore from
+bankctl cluster install n1.bundle --listen 127.0.0.1:1 --certificate a --tls-key b: nat rebuild restore from
 bankctl cluster install n1.bundle --restore copy: nat rebuild to keys from
 bankctl cluster install n1.bundle --rebuild: nat yes restore from
 bankctl cluster recover n9=a: backup from-backup dry-run lost yes again force expires-in
-bankctl cluster recover n9=a --from-backup copy: backup keys from dry-run lost yes again force expires-in
+bankctl cluster recover n9=a --from-backup copy: backup to keys from dry-run lost yes again force expires-in
 bankctl cluster add n9=a: learner force expires-in
 bankctl cluster replace n8 n9=a: force yes expires-in
 bankctl cluster relays 127.0.0.1: force
@@ -113,12 +114,11 @@ bankctl dev messages: between all for dir
 bankctl demo: keep engine
 bankctl bench: mode clients ~batch accounts rate seconds skew yes
 bankctl bench --mode batch: clients batch accounts rate seconds skew yes
-raftbankd: check-config new-key key init rejoin verify import restore migrate refound repair dump
-raftbankd --check-config:
+raftbankd: check-config new-key key init verify import restore migrate refound repair dump
+raftbankd --check-config: output
 raftbankd --new-key:
 raftbankd --key:
-raftbankd --init: join rejoin
-raftbankd --rejoin: init
+raftbankd --init: join
 raftbankd --verify data: against output
 raftbankd --import chain: output
 raftbankd --restore copy: to-height to-time-ms from keys dry-run output
@@ -149,7 +149,7 @@ struct Use {
 
 fn uses() -> Vec<Use> {
     let read = |line: &'static str| {
-        let (words, accepted) = line.split_once(':').unwrap();
+        let (words, accepted) = line.rsplit_once(':').unwrap();
         let accepted = accepted.replace("MONEY", "asset memo date WRITE").replace("WRITE", "id meta dry-run");
         Use {
             words: words.trim_start_matches('*').split(' ').collect(),

@@ -63,7 +63,6 @@ async fn members_without_a_record_get_one_when_they_start() {
     lose_disks(&mut cluster, &[0, n2]).await;
     assert_refused(&cluster, 0, &["--init"], "has already been a member of this ledger");
     assert_refused(&cluster, n2, &["--init", "--join", "n2.join"], "has already used this join file");
-    assert_refused(&cluster, n2, &["--rejoin"], "has already used this join file");
 }
 
 #[tokio::test]

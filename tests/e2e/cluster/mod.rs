@@ -11,6 +11,7 @@ mod members;
 mod outcomes;
 mod partitions;
 mod pipeline_kills;
+mod recovery;
 mod recreated;
 mod refound;
 mod slow_failover;

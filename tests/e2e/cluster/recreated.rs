@@ -46,10 +46,9 @@ fn assert_refused(cluster: &Cluster, node: usize, output: &Output, cause: &str) 
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     assert!(said.contains(cause), "{output:?}");
-    assert!(said.contains("member add"), "{output:?}");
+    assert!(said.contains("cluster add"), "{output:?}");
     let data = cluster.data(node);
     assert!(!data.exists());
-    assert!(!data.with_extension("data.joining").exists());
 }
 
 #[tokio::test]
@@ -120,8 +119,6 @@ async fn member_that_the_relay_knows_is_not_recreated_while_all_nodes_are_down()
     let founder = cluster.node_command(0).unwrap().arg("--init").output().unwrap();
     assert_refused(&cluster, 0, &founder, "n2 has already met n1");
     assert_refused(&cluster, n2, &join(&cluster, n2, &cluster.file("n2.join"), None), "n1 has already met n2");
-    let rejoined = cluster.node_command(n2).unwrap().args(["--init", "--rejoin"]).output().unwrap();
-    assert_refused(&cluster, n2, &rejoined, "n1 has already met n2");
 }
 
 #[tokio::test]

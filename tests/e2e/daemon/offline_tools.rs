@@ -219,7 +219,7 @@ async fn init_that_is_killed_at_any_sync_can_be_repeated() {
         }
         let repeated = cluster.output(0, &["--init"]);
         if !repeated.status.success() {
-            assert_exit(&repeated, 2, &["already contains data"]);
+            assert_exit(&repeated, 2, &["is not empty"]);
         }
         cluster.start(0);
         cluster.pay(0, "first").await;
@@ -244,12 +244,12 @@ async fn refound_that_is_killed_at_any_rename_can_be_repeated() {
         }
         if data.join("meta").exists() {
             let mut found = tree(&data);
-            found.retain(|path, _| !path.to_str().unwrap().starts_with(".refound-"));
+            found.retain(|path, _| !path.to_str().unwrap().starts_with(".staging"));
             assert!(found == before, "rename {nth} has changed the old directory");
         } else {
             interruptions += 1;
-            for arguments in [&[][..], &["--init"], &["--rejoin"], &["--repair"]] {
-                assert_exit(&cluster.output(0, arguments), 2, &["repeat `raftbankd --refound`"]);
+            for arguments in [&[][..], &["--init"], &["--repair"]] {
+                assert_exit(&cluster.output(0, arguments), 2, &["raftbankd --refound has not finished"]);
             }
         }
         assert_exit(&cluster.output(0, &REFOUND), 0, &["forced a new cluster"]);

@@ -43,8 +43,9 @@ async fn invalid_configuration_is_refused_in_every_mode() {
         ("genesis.toml", "missing.toml", "missing.toml"),
     ] {
         let good = cluster.reconfigure(0, from, to);
-        for arguments in [&["--check-config"][..], &["--init"], &[]] {
-            assert_exit(&cluster.output(0, arguments), 2, &[word]);
+        let init = cluster.command(0).arg("--init").env("RAFTBANKD_NODE__DATA_DIR", cluster.file("new")).output();
+        for output in [cluster.output(0, &["--check-config"]), init.unwrap(), cluster.output(0, &[])] {
+            assert_exit(&output, 2, &[word]);
         }
         std::fs::write(cluster.config(0), good).unwrap();
     }
@@ -62,7 +63,7 @@ async fn corruption_stops_a_node_permanently() {
     assert_exit(&cluster.output(0, &[]), 6, &["mark"]);
     // Restoring the file does not clear the corruption marker.
     std::fs::write(&watermark, bytes).unwrap();
-    assert_exit(&cluster.output(0, &[]), 6, &["mark", "member add", "--verify"]);
+    assert_exit(&cluster.output(0, &[]), 6, &["mark", "cluster add", "--verify"]);
 }
 
 #[tokio::test]
@@ -121,13 +122,13 @@ async fn newer_data_format_is_refused_and_left_unmodified() {
     let before = snapshot(&cluster.data(0));
     let of = format!("has format {other}");
     let known = "written by a newer version".to_owned();
-    let words = [&of[..], &known, "member add", "the directory was not modified"];
+    let words = [&of[..], &known, "cluster add", "the directory was not modified"];
     let data = cluster.data(0).display().to_string();
     for (arguments, words) in [
         (&[][..], &words[..]),
         (&["--verify", &data], &words),
         (&["--dump", &data], &words),
-        (&["--init"], &["already contains data"]),
+        (&["--init"], &["is not empty"]),
     ] {
         assert_exit(&cluster.output(0, arguments), 2, words);
         assert!(snapshot(&cluster.data(0)) == before, "{arguments:?} changed the data directory");

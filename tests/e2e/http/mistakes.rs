@@ -1,10 +1,10 @@
 //! Input that looks like something else: dates and Unix times given as heights, `null` for an optional field, and
 //! the routes that people guess.
 
+use raftbank_tests::cluster::Plan;
 use serde_json::{Value, json};
 
 use super::{Api, hold, linked, op, steps, transfer};
-use raftbank_tests::cluster::Plan;
 
 /// The optional fields of an object's schema become `null` where they are absent, in nested objects too.
 fn fill_with_null(document: &Value, schema: &Value, body: &mut Value) {

@@ -1,10 +1,9 @@
 //! A retry gets the response of the first attempt.
 
-use raftbank_client::WriteOptions;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftbank_client::{request, request_id};
+use raftbank_client::{WriteOptions, request, request_id};
 use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use raftbank_tests::load;

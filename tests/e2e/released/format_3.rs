@@ -52,30 +52,6 @@ fn released_sample_configuration_names_each_missing_step() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn rejoin_works_after_the_command_that_it_names() -> Result<()> {
-    let mut cluster = Cluster::start(Plan { level: 1, ..Plan::new(3) }).await?;
-    cluster.leader().await?;
-    cluster.ctl(0).json(&["open", "before"])?;
-    cluster.kill_node(2)?;
-    fs::remove_dir_all(cluster.data(2))?;
-
-    let printed =
-        usage_error(Command::new(program("raftbankd")?).arg("--config").arg(cluster.config(2)).arg("--rejoin"))?;
-    ensure!(!cluster.data(2).exists());
-    let (_, advice) = printed.split_once("bankctl ").context(printed.clone())?;
-    let add: Vec<_> = advice.split(' ').take_while(|word| *word != ">").collect();
-    // It is refused until the others consider the node down.
-    eventually("the member is added again", || cluster.ctl(0).save("n3.join", &add).is_ok());
-    cluster.start_node_with(2, &["--rejoin"])?;
-    cluster.wait_until_voter(2).await?;
-    cluster.kill_node(2)?;
-    cluster.start_node_with(2, &["--rejoin"])?;
-    cluster.wait_until_voter(2).await?;
-    assert_eq!(cluster.ctl(2).json(&["balance", "before"])?["balance"], "0");
-    Ok(())
-}
-
 /// Keys whose values depend on the cluster's keys, its clock or its elections, or are advice for people.
 const VOLATILE: &str = "cluster cluster_id expires expires_ms hash head key keys log_root next nonce note old_root origin \
     previous proof proposer receipt root signers state_root term time time_ms transaction_root";

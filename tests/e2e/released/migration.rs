@@ -76,9 +76,7 @@ impl Site {
         let output = self.daemon(arguments);
         assert_eq!(output.status.code(), Some(exit_code), "{arguments:?}: {output:?}");
         assert!(String::from_utf8_lossy(&output.stderr).contains(message), "{arguments:?}: {output:?}");
-        for name in ["new", "new.migrating", "new.migration-scratch"] {
-            assert!(!self.path(name).exists(), "{arguments:?} left {name}");
-        }
+        assert!(!self.path("new").exists(), "{arguments:?} left files");
     }
 
     fn ctl(&self) -> Ctl {

@@ -152,7 +152,8 @@ async fn refound_shares_its_files_survives_damage_and_outdates_earlier_copies() 
     let join = |copy: &Path| join_command(&cluster, new, &file, copy).output().unwrap();
     assert_says(&join(&earlier), 2, "copy a member of the new cluster");
     assert_says(&join(&cluster.data(0)), 2, "it is a node's data directory");
-    let staging = cluster.data(new).with_extension("data.joining");
+    let staging = cluster.data(new).join(".staging/new");
+    fs::create_dir_all(staging.parent().unwrap()).unwrap();
     fs::rename(&later, &staging).unwrap();
     assert_says(&join(&staging), 2, "Move it elsewhere");
     fs::rename(&staging, &later).unwrap();
@@ -222,7 +223,8 @@ async fn killed_join_can_be_repeated_and_its_verification_repairs_a_wrong_range(
     let before = Files::read(&copy).unwrap();
     let new = cluster.add_machine().unwrap();
     let file = cluster.invite(new, 0).await.unwrap();
-    for ms in (0..).step_by(if long() { 2 } else { 25 }).take_while(|_| !cluster.data(new).exists()) {
+    let is_done = || cluster.data(new).join("meta").exists() && !cluster.data(new).join(".staging/job").exists();
+    for ms in (0..).step_by(if long() { 2 } else { 25 }).take_while(|_| !is_done()) {
         let mut child = join_command(&cluster, new, &file, &copy).stderr(Stdio::piped()).spawn().unwrap();
         std::thread::sleep(Duration::from_millis(ms));
         child.kill().unwrap();

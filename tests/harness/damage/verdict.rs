@@ -68,7 +68,7 @@ impl Verdict {
 /// The watermark file.
 const MARK: &str = "mark";
 /// The advice that a corruption error must contain.
-pub(super) const ADVICE: &str = "bankctl member add";
+pub(super) const ADVICE: &str = "bankctl cluster add";
 
 /// A verdict and its reason.
 pub type Classified = (Verdict, String);

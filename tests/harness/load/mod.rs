@@ -5,8 +5,6 @@
 
 mod transactions;
 
-use raftbank_api::{AccountPageReply, AccountQuery, AccountsReply, Listing, Query};
-use raftbank_ledger::AccountState;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -14,9 +12,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use raftbank_api::{
-    AccountReply, ApiError, Consistency, FailKind, NodeReply, NodeRequest, StateQuery, Write, WriteOutcome, Written,
+    AccountPageReply, AccountQuery, AccountReply, AccountsReply, ApiError, Consistency, FailKind, Listing, NodeReply,
+    NodeRequest, Query, StateQuery, Write, WriteOutcome, Written,
 };
-use raftbank_ledger::{Account, Amount, Leg, Money, Operation, Original, Request, RequestId};
+use raftbank_ledger::{Account, AccountState, Amount, Leg, Money, Operation, Original, Request, RequestId};
 use raftbank_wire::client::NodeConnection;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -9,12 +9,11 @@
 //!   bounded, every chain executes, and no client's request was altered. Liveness is not required, because members may
 //!   have committed different records.
 
-use raftbank_api::{Command, LeaderRequest, Requests, Write};
-use raftbank_ledger::Verb;
 use std::rc::Rc;
 
+use raftbank_api::{Command, LeaderRequest, Requests, Write};
 use raftbank_consensus::{Entry, Message, NodeId, Role, Term};
-use raftbank_ledger::Block;
+use raftbank_ledger::{Block, Verb};
 use raftbank_node::fuzzing::{Victim, lie};
 use raftbank_node::message::{Body, Envelope};
 use raftbank_store::Reader;

@@ -1,10 +1,11 @@
 //! Reads by id: of a request's position, of holds and of refunds. At the end each reply is compared with a replay of
 //! the chain that evicts nothing.
 
-use raftbank_api::{AccountsReply, STOPPING};
 use std::ops::RangeInclusive;
 
-use raftbank_api::{ApiError, Command, Consistency, FailKind, IdRow, NodeReply, NodeRequest, Query, StateQuery};
+use raftbank_api::{
+    AccountsReply, ApiError, Command, Consistency, FailKind, IdRow, NodeReply, NodeRequest, Query, STOPPING, StateQuery,
+};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, Replay, RequestId, State};
 

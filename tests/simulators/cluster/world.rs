@@ -1,6 +1,5 @@
 //! The state of one run.
 
-use super::upgrade::OLD_BINARY;
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_consensus::{NodeId, Term};
@@ -25,7 +24,7 @@ use super::relay_list::{ADDRESSES, RelayLists};
 use super::requests::genesis;
 use super::revocations::Revocations;
 use super::time_zones::TimeZones;
-use super::upgrade::Upgrade;
+use super::upgrade::{OLD_BINARY, Upgrade};
 use crate::history::History;
 use crate::members::name;
 use crate::rules::Violation;

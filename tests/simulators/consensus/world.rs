@@ -6,7 +6,6 @@ use raftbank_consensus::{
     Config, Entry, Event as EngineEvent, Index, Input, Members, Message, NodeId, Output, Protocol, Role, Term, Timers,
     Write,
 };
-
 use raftbank_node::protocol;
 
 use super::check::Checker;

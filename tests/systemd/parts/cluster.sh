@@ -32,7 +32,20 @@ guide_defines_the_cluster() {
   # An operator who ignores the advice to keep no copy.
   cp -r "$desk/bank" "$STAGE/kept"
 }
-guide_installs() { at_desk "$(setup_for "$1" 2)" && quietly as_root "$1" "$(setup_for "$1" 3)"; }
+# n1 also gets the options for remote clients.
+guide_installs() {
+  local options=""
+  if [ "$1" = n1 ]; then
+    options=$(grep -o -- '--listen [^`]*' "$REPO/docs/guide/installation.md") && balancer_certificate n1 10.0.0.11 &&
+      as_root n1 'cp /mnt/n1.crt fullchain.pem; cp /mnt/n1.key privkey.pem' || return 1
+  fi
+  at_desk "$(setup_for "$1" 2)" && quietly as_root "$1" "$(setup_for "$1" 3) $options"
+}
+remote_client_is_served() {
+  local token; token=$(on n1 raftbank-httpd token add remote --role read 2>/dev/null | grep -o '[^ ]*$' | tail -n 1)
+  until_true host near n2 curl -sSf -m 5 --noproxy '*' --cacert "$STAGE/n1.crt" -H "Authorization: Bearer $token" \
+    https://10.0.0.11:8645/v1/accounts/alice
+}
 guide_kills_the_node() {
   local pid; pid=$(property n1 raftbankd MainPID)
   quietly as_root n1 "$(setup_block 5)" && [ "$(property n1 raftbankd MainPID)" != "$pid" ] && until_true all_serve
@@ -42,11 +55,9 @@ units_run() {
   local name
   for name in $NODES; do
     # shellcheck disable=SC2016 # expanded on the host
-    as_root "$name" 'for unit in raftbankd raftbank-httpd raftbank-backup.timer; do
+    as_root "$name" 'for unit in raftbankd raftbank-relayd raftbank-httpd raftbank-backup.timer; do
       systemctl is-enabled --quiet $unit; systemctl is-active --quiet $unit; done' || { echo "$name"; return 1; }
   done
-  for name in n1 n2; do quietly on "$name" systemctl is-active raftbank-relayd || return 1; done
-  refused on n3 systemctl is-active --quiet raftbank-relayd
 }
 configuration_keeps_its_comments() {
   local file
@@ -97,12 +108,14 @@ cluster_suite() {
   check "the units are enabled and active" units_run
   check "the configuration keeps its comments" configuration_keeps_its_comments
   must "money moves" quietly as_root n1 'bankctl open alice; bankctl credit alice 12.50'
-  check "the gateway serves only loopback" gateway_serves_only_loopback
+  check "the gateway of n1 serves a remote client over TLS" remote_client_is_served
+  check "that of n3 serves only loopback" gateway_serves_only_loopback
   check "the keys file verifies a backup" keys_file_verifies_a_backup
   check "doctor finds no problem" doctor_is_content
   check "a member survives a power failure" survives_a_power_failure
 
-  # Both of the relays' machines are lost, and the survivor has no relay to speak through.
+  # The other relays' machines are lost, and the survivor has no relay to speak through.
+  must "n3 stops its relay" on n3 systemctl stop raftbank-relayd
   must "two of three machines are replaced" blank_with_package n1 n2
   for name in n1 n2; do
     check "the survivor stops the bundle of $name" install_is_refused "$name" "kept/$name.bundle" member_known

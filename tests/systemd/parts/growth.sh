@@ -25,8 +25,10 @@ install_despite_kills() {
   as_root "$1" 'for ms in $(seq 20 20 30000); do
       status=0
       timeout --preserve-status --foreground -s KILL "$ms"e-3 bankctl cluster install *.bundle >output 2>&1 || status=$?
-      [ $status = 137 ] && ! grep -qx installed /etc/raftbank/used-bundles/* 2>/dev/null || break
-      if [ -d /etc/raftbank/used-bundles ] && [ -n "$(ls /etc/raftbank/used-bundles)" ]; then
+      [ $status = 137 ] || break
+      if [ ! -e /var/lib/raftbank/*/.staging/job ]; then
+        [ ! -e /var/lib/raftbank/*/meta ] || break
+      elif grep -q "^id = .$HOSTNAME" /etc/raftbank/raftbankd.toml; then
         bankctl doctor | grep config.install >/dev/null || { echo "doctor misses the interrupted installation"; exit 1; }
       fi
     done
@@ -55,7 +57,7 @@ advice_has_the_commands() {
 }
 member_on_a_mount_point_is_rebuilt() {
   as_root n3 'systemctl stop raftbankd; mount --bind /var/lib/raftbank/n3{,}' &&
-    rebuild_member n1 n3 --from /var/lib/raftbank/copy && as_root n3 'ls /var/lib/raftbank/n3/lost+found/*/meta'
+    rebuild_member n1 n3 --from /var/lib/raftbank/copy && as_root n3 'ls /var/lib/raftbank/n3/old-*/meta'
 }
 
 growth_suite() {
@@ -70,7 +72,7 @@ growth_suite() {
   must "the bundle is installed from standard input" quietly as_root n1 'bankctl cluster install - </mnt/growth/n1.bundle'
   must "money moves" quietly as_root n1 'bankctl open alice; bankctl credit alice 12.50'
 
-  must "n2 is added by IPv6, with a relay" add_member n1 n2 add 'n2=[fd77::12]:7500'
+  must "n2 is added by IPv6" add_member n1 n2 add 'n2=[fd77::12]:7500'
   must "n3 is added, with kills at every stage" n3_is_added_despite_kills
 
   must "n3 loses its disk" lose_data n3
@@ -82,14 +84,14 @@ growth_suite() {
   must "n3 is rebuilt on a mount point" member_on_a_mount_point_is_rebuilt
 
   must "n1 and its relay are lost" host lose n1
-  check "the others serve through the relay of n2" until_true has_balance n3 alice 12.50
-  must "n4 replaces n1, and takes over its relay" add_member n2 n4 replace n1 n4=10.77.0.14
+  check "the others serve" until_true has_balance n3 alice 12.50
+  must "n4 replaces n1" add_member n2 n4 replace n1 n4=10.77.0.14
   check "the voters are n2, n3 and n4" voters_are n4 n2 n3 n4
 
   must "n1 gets a new machine" eval 'disk_unmount n1 && blank_with_package n1'
   must "n1 replaces n2, which is running" add_member n3 n1 replace n2 n1=10.77.0.11
   must "n2 is removed" quietly on n3 bankctl member remove n2
-  check "n3 has learned both new relays, and left that of n2" until_true relays_are n3 10.77.0.11 10.77.0.14
+  check "n3 has learned both new relays, and left that of n2" until_true relays_are n3 10.77.0.1{1,3,4}
   must "n2 is retired, and n4 and its relay are lost" eval 'host lose n2 && host lose n4'
-  check "the others serve through the relay of n1" until_true has_balance n3 alice 12.50
+  check "the others serve" until_true has_balance n3 alice 12.50
 }

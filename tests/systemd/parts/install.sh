@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # From nothing to a running cluster, following the manual set-up in docs/guide/installation.md: package, configuration, data directories, start.
 
-UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbankd-join@n1.service raftbankd-rejoin@n1.service raftbank-relayd.service raftbank-httpd.service raftbank-backup.service raftbank-backup-verify.service"
+UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbankd-join@n1.service raftbank-relayd.service raftbank-httpd.service raftbank-backup.service raftbank-backup-verify.service"
 
 build_packages() {
   mkdir -p "$STAGE/deb"

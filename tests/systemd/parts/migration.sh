@@ -63,14 +63,6 @@ first_member_migrates() {
     on n1 systemctl start raftbankd && until_true serves n1
 }
 
-# The old way after a lost disk, with the one step that its error adds.
-member_rejoins() {
-  local command
-  refused on n3 raftbankd --init --rejoin 2>"$STAGE/said" && command=$(grep -o '(umask[^`]*' "$STAGE/said") &&
-    noted on n1 sh -c "cd /etc/raftbank && $command" && copy n1 n3 /etc/raftbank/n3.join &&
-    noted on n3 raftbankd --init --rejoin && on n3 systemctl start raftbankd && until_true votes n3
-}
-
 ledger_is_the_same() {
   [ "$(balance n3 bob)" = 140 ] && noted ctl n2 transfer alice bob 40 --id rent && was_said '"duplicate":true' &&
     noted on n3 bankctl post order && [ "$(balance n2 carol)" = 15 ] &&
@@ -107,7 +99,7 @@ instances_migrate() {
     solo systemctl start raftbank-relayd raftbankd@n1 && until_true solo_serves n1 >/dev/null &&
     key=$(as_instance n2 --new-key) &&
     noted solo sh -c "umask 077; bankctl --socket /run/raftbank/n1/raftbankd.sock member add n2 '$key' >/etc/raftbank/n2.join" &&
-    solo systemctl start raftbankd-rejoin@n2 && solo systemctl start raftbankd@n2 && until_true solo_serves n2 >/dev/null &&
+    solo systemctl start raftbankd-join@n2 && solo systemctl start raftbankd@n2 && until_true solo_serves n2 >/dev/null &&
     noted solo_ctl n2 balance bob && was_said '"balance":"140"' && return
   solo journalctl -q -n 20 -o cat -u 'raftbank*'
   return 1
@@ -126,7 +118,7 @@ migration_suite() {
   check "an unmigrated node exits with 2 and names the migration" unmigrated_node_names_the_migration
   must "one member is migrated and serves" first_member_migrates
   must "the second joins" let_in n2
-  must "the third rejoins" member_rejoins
+  must "the third joins" let_in n3
   check "balances, ids, holds and receipts are kept" ledger_is_the_same
   check "the next upgrade restarts the node" next_upgrade_restarts_the_node
   must "release 9810521 runs three instances on one host" format3_instances_start

@@ -6,11 +6,8 @@ OTHER_MEMBERS="n2=10.77.0.12 n3=10.77.0.13"
 RECOVERY="$OTHER_MEMBERS --lost n2,n3"
 RESTORE="--from-backup /mnt/second --keys /mnt/second.keys"
 # The line that the command prints as it begins each step, and so after the step before.
-REFOUND_STEPS=('stopping raftbankd' 'making n1 the only' 'starting raftbankd' 'resetting raftbank-relayd'
+RECOVERY_STEPS=('stopping raftbankd' 'making this machine the only' 'starting raftbankd' 'resetting raftbank-relayd'
   'starting raftbank-httpd' "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
-RESTORE_STEPS=('checking that this machine' 'stopping raftbankd' 'moved the old data' 'writing the configuration'
-  'creating /var/lib' 'starting raftbank-relayd' 'starting raftbankd' 'starting raftbank-backup' 'starting raftbank-httpd'
-  "setting the new cluster" 'saving the new keys' 'adding n2' 'adding n3' 'taking the new')
 
 install_quorum_member() { install_bundle "$1" "quorum/$1.bundle"; }
 
@@ -49,7 +46,7 @@ repeat_is_refused() {
 repeat_finishes() {
   local before
   before=$(cluster_id n1) && quietly as_root n1 "bankctl cluster recover $1" || return 1
-  [ "$(cluster_id n1)" = "$before" ] && as_root n1 'test ! -e /etc/raftbank/unfinished-recovery'
+  [ "$(cluster_id n1)" = "$before" ] && as_root n1 'test ! -e /var/lib/raftbank/n1/.staging'
 }
 old_cluster_is_reported() {
   until_true tells n1 cluster.split && refused on n1 bankctl status --check >/dev/null &&
@@ -84,7 +81,7 @@ killed_at_each_step() {
   { on "$name" bankctl doctor || true; } | grep -q 'cluster recover has not finished' || { echo "doctor is silent"; return 1; }
   quietly as_root "$name" "bankctl cluster recover $arguments --yes" && cluster_id "$name" >>"$STAGE/identities" || return 1
   [ "$(grep -v "$old" "$STAGE/identities" | sort -u | wc -l)" = 1 ] || { cat "$STAGE/identities"; return 1; }
-  as_root "$name" 'test ! -e /etc/raftbank/unfinished-recovery && ls n2.bundle n3.bundle keys-*.txt | xargs'
+  as_root "$name" 'test ! -e /var/lib/raftbank/n1/.staging && ls n2.bundle n3.bundle keys-*.txt | xargs'
 }
 
 gateway_serves_new_cluster() {
@@ -123,21 +120,31 @@ old_backup_arrives_last() { cp -a "$STAGE"/first/2* "$STAGE/second/29990101T0000
 half_refound_is_finished() {
   local new
   killed_at n1 'resetting raftbank-relayd' "--lost n2,n3 --again $(cluster_id n1)" && new=$(cluster_id n1) || return 1
-  as_root n1 'systemctl stop raftbankd; cd /var/lib/raftbank/n1; mkdir .refound-ready; mv meta .refound-ready' || return 1
+  as_root n1 'systemctl stop raftbankd; cd /var/lib/raftbank/n1; mv meta .staging/ready/
+    sed -i s/\"Made\"/\"Swapping\"/ .staging/job' || return 1
   { on n1 bankctl status 2>&1 || true; } | grep -q 'run as root: bankctl cluster recover' || { echo "no advice"; return 1; }
   quietly as_root n1 'bankctl cluster recover --yes' && [ "$(cluster_id n1)" = "$new" ] && gateway_serves_new_cluster n1
 }
 
 old_keys_verify_old_backup() { quietly as_root n1 'bankctl backup verify /mnt/first --keys old-keys-*.txt'; }
 
-# As backup.md describes it for a restore that is abandoned.
-old_member_is_put_back() {
-  # shellcheck disable=SC2016 # expanded on the host
-  as_root n1 'rm -rf /etc/raftbank/unfinished-* /var/lib/raftbank/n1.restoring
-    for path in /var/lib/raftbank/n1 /etc/raftbank/node.key /etc/raftbank/relay.secret; do
-      mv -T "$(ls -d $path.old-* | tail -1)" $path || exit
-    done
-    systemctl start raftbankd' && [ "$(cluster_id n1)" = "$1" ] && quietly as_root n1 'bankctl cluster recover --dry-run'
+# As doctor describes it.
+restore_is_given_up() {
+  { on n1 bankctl doctor || true; } | tr -s ' \n' ' ' | grep -q 'rm -r /var/lib/raftbank/n1/.staging' &&
+    as_root n1 'rm -r /var/lib/raftbank/n1/.staging; systemctl start raftbankd' && [ "$(cluster_id n1)" = "$1" ]
+}
+
+# The steps of backup.md, with the height of a block in place of its time.
+mistake_is_undone() {
+  local before height command
+  before=$(balance n1 bob) && height=$(ctl n1 put marker kept | grep -o '"height":[0-9]*' | head -n 1 | cut -d: -f2) &&
+    quietly on n1 bankctl deposit bob 5000 && as_root n1 'bankctl keys --history >keys.txt' &&
+    each_host 'systemctl stop raftbank-httpd' n1 n2 n3 && on n1 systemctl start raftbank-backup &&
+    each_host 'systemctl stop raftbankd' n1 n2 n3 || return 1
+  command=$(guide_block backup.md 'cluster recover n2=10.0.0.12 n3=10.0.0.13 --from-backup /var' | sed "s/2026.*Z/block:$height/")
+  quietly as_root n1 "$command --lost n2,n3 --again $1" && take_bundle n1 n2 && take_bundle n1 n3 &&
+    [ "$(balance n3 bob)" = "$before" ] && each_host '! systemctl is-active --quiet raftbank-httpd' n1 n2 n3 &&
+    each_host 'systemctl enable --now --quiet raftbank-httpd' n1 n2 n3 && until_true gateway_serves_new_cluster n3
 }
 
 # The data disk is only unmounted, so an installation without --rebuild takes the machine for blank.
@@ -179,7 +186,7 @@ quorum_suite() {
   must "n3 loses power" host crash n3
   check "a script must pass --lost" loss_must_be_stated
   check "it must name exactly the members that do not answer" wrong_lists_are_refused
-  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$RECOVERY" "${REFOUND_STEPS[@]}"
+  must "n1 recovers, although it is killed after each step" killed_at_each_step n1 "$RECOVERY" "${RECOVERY_STEPS[@]}"
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   check "its backup verifies" new_backup_verifies n1
   check "the old keys are saved" old_keys_verify_old_backup
@@ -193,15 +200,16 @@ quorum_suite() {
   check "the report ends" until_true refused tells n1 cluster.split
   must "n3 joins, while the relay of n2 still serves the old cluster" take_bundle n1 n3
   must "n2 joins, and its relay is reset" take_bundle n1 n2
-  check "n1 and n2 have the relays" until_true relays_are n3 10.77.0.1{1,2}
+  check "all have a relay" until_true relays_are n3 10.77.0.1{1,2,3}
   check "doctor finds no problem" until_true doctor_is_content
   check "nothing is lost" nothing_lost n3
   must "an installation keeps the key that it replaces" unmounted_member_keeps_its_key
 
+  must "n3 has no relay" eval 'quietly on n3 bankctl cluster relays 10.77.0.1{1,2} && on n3 systemctl disable --now --quiet raftbank-relayd'
   must "both machines with a relay are lost" blank_with_package n1 n2
   must "n3 recovers by the runbook" recovers_by_runbook
   must "two blank machines join" eval 'take_bundle n3 n2 && take_bundle n3 n1'
-  check "n3 and n2 have the relays" until_true relays_are n1 10.77.0.1{2,3}
+  check "all have a relay" until_true relays_are n1 10.77.0.1{1,2,3}
   check "nothing is lost" nothing_lost n1
 
   must "a backup and the keys are saved" eval "quietly on n1 systemctl start raftbank-backup && keep_keys second &&
@@ -211,13 +219,10 @@ quorum_suite() {
   must "the old cluster writes to the same directory last" old_backup_arrives_last
   check "the wrong keys file is noticed before anything changes" recover_is_refused n1 other_bank "--from-backup /mnt/first --keys /mnt/second.keys --yes"
   second=$(cluster_id n1)
-  must "a restore fails after it has set n1 aside" \
-    killed_at n1 'writing the configuration' "$RESTORE --lost n2,n3"
-  check "an older backup is still compared with n1" advises 'put that data back' \
-    recover_is_refused n1 source_behind '--from-backup /mnt/first --yes'
-  must "n1 can be put back" old_member_is_put_back "$second"
+  must "a restore is killed before it has changed the data" killed_at n1 'stopping raftbankd' "$RESTORE --lost n2,n3"
+  must "it can be given up" restore_is_given_up "$second"
   must "n1 restores in place, although it is killed after each step" \
-    killed_at_each_step n1 "$RECOVERY $RESTORE" "${RESTORE_STEPS[@]}"
+    killed_at_each_step n1 "$RECOVERY $RESTORE" "${RECOVERY_STEPS[@]}"
   check "its old data is kept" as_root n1 'ls -d /var/lib/raftbank/n1.old-*/meta'
   check "its gateway serves the new cluster" gateway_serves_new_cluster n1
   must "the old machines join" eval 'take_bundle n1 n3 && take_bundle n1 n2'
@@ -236,6 +241,8 @@ quorum_suite() {
   check "nor does it after that" repeat_is_refused "$again"
   must "n2 and n3 return" eval "each_host 'systemctl start --no-block raftbankd' n2 n3 && until_true all_serve"
   must "the repeat then finishes the recovery" repeat_finishes "$again"
+
+  must "a mistake is undone by a restore to an earlier point" mistake_is_undone "$(cluster_id n1)"
 
   must "n2 and n3 stop again" each_host 'systemctl stop raftbankd' n2 n3
   check "a refound that was killed between two renames is finished" half_refound_is_finished

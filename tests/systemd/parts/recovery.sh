@@ -41,6 +41,8 @@ recovery_suite() {
   must "n3 is lost" host lose n3
   must "n4 replaces n3" standby_takes_over
   check "the voters are n1, n2 and n4" voters_are n1 n1 n2 n4
+  check "the relays have followed" until_true relays_are n1 10.77.0.1{1,2,4}
+  check "another voter can fail" until_true tolerates n1 1
   must "n2 is lost too" host lose n2
   check "payments continue" quietly ctl n4 deposit bob 1
   load_stop
@@ -49,5 +51,5 @@ recovery_suite() {
 
   # As on a member that has joined without a bundle.
   must "n4 has the relay secret only in its join file" as_root n4 'rm /etc/raftbank/relay.secret'
-  check "n4 takes over the lost relay" quietly on n4 bankctl cluster relays 10.77.0.11 10.77.0.14
+  check "n4 sets up its relay again" quietly on n4 bankctl cluster relays 10.77.0.11 10.77.0.14
 }

@@ -29,6 +29,11 @@ with_load() {
   sleep 2
   load_stop && load_sum && return $result
 }
+# n3_has_no_relay OTHER...: as in a cluster that an earlier release has set up.
+n3_has_no_relay() {
+  quietly on n3 bankctl cluster relays "$@" && until_true relays_are n3 "$@" >/dev/null &&
+    as_root n3 'systemctl disable --now --quiet raftbank-relayd; rm -r /var/lib/raftbank-relay'
+}
 install_founder() { install_bundle "$1" "relays/$1.bundle"; }
 lose_both() { host lose "$1" && host lose "$2" && until_true is_missing n3 "$@" >/dev/null; }
 # Both bundles are written, on different members, before either is installed.
@@ -95,7 +100,7 @@ relays_are_left() {
   must "n2 boots" up_again n2
   check "its status advises stopping it" until_true advises_stopping
   check "a partition on its relay stops nothing" with_load partition_from_n2_is_harmless n1/n2/n3
-  check "nobody is connected to its relay" all_use 10.77.0.1{1,4}
+  check "nobody is connected to its relay" all_use 10.77.0.1{1,3,4}
 
   must "the cluster moves to a relay on n3" with_load quietly on n3 bankctl cluster relays 10.77.0.13
   check "all leave the installed relays, which still run" until_true all_use 10.77.0.13
@@ -134,6 +139,7 @@ relays_follow_members() {
   must "it is installed" in_parallel install_founder n1 n2 n3
   must "it serves" until_true serves n3
   must "accounts are funded" quietly as_root n3 'bankctl open alice; bankctl open bob; bankctl credit alice 1000'
+  must "n3 gives up its relay" n3_has_no_relay 10.77.0.1{1,2}
   must "n3, which has no relay, cuts itself off" quietly on n3 bankctl partition set n1,n2/n3
   check "its doctor names the fault" until_true doctor_reports n3 relay.faults
   check "it cannot serve" refused serves n3
@@ -142,11 +148,11 @@ relays_follow_members() {
   pid=$(property n3 raftbankd MainPID)
   must "n4 is added" add_member n1 n4 add n4=10.77.0.14
   must "n5 is added" with_load add_member n1 n5 add n5=10.77.0.15
-  check "five voters have three relays" until_true relays_are n3 10.77.0.1{1,2,5}
+  check "each new member has a relay" until_true relays_are n3 10.77.0.1{1,2,4,5}
   check "two of them can fail" until_true tolerates n3 2
-  must "one relay is dropped" quietly on n1 bankctl cluster relays 10.77.0.1{1,2}
+  must "two relays are dropped" quietly on n1 bankctl cluster relays 10.77.0.1{1,2}
   check "only one voter can fail, because two run the relays" until_true tolerates n3 1
-  must "it is listed again" quietly on n5 bankctl cluster relays 10.77.0.1{1,2,5}
+  must "one is listed again" quietly on n5 bankctl cluster relays 10.77.0.1{1,2,5}
   check "two can fail again" until_true tolerates n3 2
 
   must "two of the relays' machines are lost" with_load lose_both n1 n2
@@ -166,14 +172,15 @@ relays_follow_members() {
   must "two blank hosts boot" blank_with_package n1 n2
   must "n1 is added" add_member n3 n1 add n1=10.77.0.11
   must "n2 is added" add_member n3 n2 add n2=10.77.0.12
-  check "n3 and n1 have the relays" until_true relays_are n2 10.77.0.1{1,3}
+  check "all have a relay" until_true relays_are n2 10.77.0.1{1,2,3}
   check "nothing is lost" nothing_lost n2
 
   check "a list without a working relay is refused" dead_list_is_refused
   must "n1 reboots with another address" renumber n1 21
   check "doctor names the lost address" until_true has_problem n1 unit.relay "10.77.0.11:7400: this machine does not have"
   must "one command moves its relay" quietly on n1 bankctl cluster relays 10.77.0.13 10.77.0.21
-  check "the others follow" until_true relays_are n2 10.77.0.{13,21}
+  must "n2 stops the relay that this has dropped" eval 'until_true relays_are n2 10.77.0.{13,21} && on n2 systemctl disable --now --quiet raftbank-relayd'
+  check "the others follow" until_true relays_are n3 10.77.0.{13,21}
   check "doctor is content with the relays" until_true no_relay_findings n1 n2 n3
   must "the relay of n3 moves to n2" quietly on n2 bankctl cluster relays 10.77.0.12 10.77.0.21
   check "doctor on n3 reports the dropped relay" until_true doctor_reports n3 relay.unused

@@ -10,7 +10,7 @@ installed_again_it_goes_on() { apt_install n1 /mnt/deb/new.deb && on n1 systemct
 purge_keeps_books() {
   apt_away n1 purge || return 1
   grep -q "keeping the ledger data in /var/lib/raftbank;" "$STAGE/said" || { cat "$STAGE/said"; return 1; }
-  on n1 sh -c 'for left in /etc/raftbank /run/raftbank /var/log/raftbank /var/cache/raftbank-backup /var/lib/raftbank-httpd /usr/bin/bankctl /usr/share/doc/raftbank /usr/lib/sysusers.d/raftbank.conf \
+  on n1 sh -c 'for left in /etc/raftbank/*.* /run/raftbank /var/log/raftbank /var/cache/raftbank-backup /var/lib/raftbank-httpd /usr/bin/bankctl /usr/share/doc/raftbank /usr/lib/sysusers.d/raftbank.conf \
       /etc/systemd/system/multi-user.target.wants/raftbankd.service; do
       if [ -e $left ] || [ -L $left ]; then echo "$left is still there"; exit 1; fi; done; [ -f /var/lib/raftbank/n1/meta ]'
 }

@@ -72,7 +72,7 @@ solo_reboot() {
 
 solo_purge() {
   apt_away solo purge || return 1
-  solo sh -c 'for left in /etc/raftbank /run/raftbank /var/log/raftbank-n1 /var/lib/raftbank-relay /etc/systemd/system/multi-user.target.wants/raftbankd@n1.service; do
+  solo sh -c 'for left in /etc/raftbank/*.* /run/raftbank /var/log/raftbank-n1 /var/lib/raftbank-relay /etc/systemd/system/multi-user.target.wants/raftbankd@n1.service; do
       if [ -e $left ] || [ -L $left ]; then echo "$left is still there"; exit 1; fi; done; [ -f /var/lib/raftbank-n1/n1/meta ]'
 }
 

@@ -46,10 +46,10 @@ deleted_file_stays_deleted() {
   on n3 rm /etc/raftbank/relayd.toml && apt_install n3 --reinstall /mnt/deb/new.deb && on n3 test ! -e /etc/raftbank/relayd.toml
 }
 purge_keeps_only_the_ledger() {
-  apt_away n3 purge && [ "$(on n3 ls -A /etc/raftbank)" = used-bundles ] && on n3 test -f /var/lib/raftbank/n3/meta
+  apt_away n3 purge && [ "$(on n3 ls -A /etc/raftbank)" = memberships ] && on n3 test -f /var/lib/raftbank/n3/meta
 }
 samples_are_installed() {
-  apt_install n3 /mnt/deb/new.deb && diff -r -x node.key -x used-bundles -x memberships "$REPO/etc" "$(host root n3)/etc/raftbank" &&
+  apt_install n3 /mnt/deb/new.deb && diff -r -x node.key -x memberships "$REPO/etc" "$(host root n3)/etc/raftbank" &&
     [ "$(on n3 stat -c '%a %G' /etc/raftbank/genesis.toml)" = "640 raftbank" ]
 }
 
@@ -70,6 +70,6 @@ unattended_suite() {
   check "nothing is lost" nothing_lost n2
   check "every node's books verify" verify_all
   check "an upgrade does not recreate a deleted file" deleted_file_stays_deleted
-  check "a purge keeps only the ledger and the record of bundles" purge_keeps_only_the_ledger
+  check "a purge keeps only the ledger and the record of memberships" purge_keeps_only_the_ledger
   check "a new installation gets the samples" samples_are_installed
 }

@@ -1,12 +1,11 @@
 //! `linked`: a payment file as one request.
 
-use raftbank_ledger::{Form, Step, Transaction};
 use std::path::PathBuf;
 
 use clap::Args;
 use raftbank_api::{FailKind, WriteOutcome};
 use raftbank_client::request;
-use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Request};
+use raftbank_ledger::{Day, Form, LEGS_MAX, LEGS_MIN, Leg, Money, Request, Step, Transaction};
 
 use super::batch::forecast::Forecast;
 use crate::args::{DateArg, IdArg, MemoArg, MetaArg, WriteArgs};

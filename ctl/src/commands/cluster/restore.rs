@@ -35,30 +35,30 @@ pub struct RestoreArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    source: Source,
+    options: RestoreOptions,
 }
 
 /// How much of a backup is restored, who must vouch for it, and which files save work.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Source {
+pub struct RestoreOptions {
     /// Restore only up to this height (block:120) or time, and list the requests that are dropped. A time, such as 09:28 or
     /// "yesterday 23:50", is local unless it names a zone, as in "2026-11-30 18:00 UTC". A date means the end of that UTC
     /// day; value dates play no part.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::moment::restore_point)]
-    to: Option<When>,
+    pub to: Option<When>,
     /// Restore only if these keys vouch for the backup.
     #[arg(long, value_name = "FILE")]
-    keys: Option<PathBuf>,
+    pub keys: Option<PathBuf>,
     /// Start from this copy of one member's ranges/ and index/, which is several times faster than executing every block
     /// again. The copy is checked first, and is never changed.
     #[arg(long, value_name = "DIR")]
     pub from: Option<PathBuf>,
 }
 
-impl Source {
-    /// The whole backup.
-    pub fn whole(keys: Option<PathBuf>, from: Option<PathBuf>) -> Self {
-        Self { to: None, keys, from }
+impl RestoreOptions {
+    /// `--to` as a height or a time.
+    pub fn cut(&self) -> Result<Option<When>, Failure> {
+        Ok(self.to.map(|to| when::in_blocks(to, false)).transpose()?)
     }
 
     /// The options that have `raftbankd` restore the backup in `dir`.
@@ -66,7 +66,7 @@ impl Source {
         let mut flags = vec![flag("--restore", dir)];
         flags.extend(self.keys.iter().map(|keys| flag("--keys", keys)));
         flags.extend(self.from.iter().map(|copy| flag("--from", copy)));
-        match self.to.map(|to| when::in_blocks(to, false)).transpose()? {
+        match self.cut()? {
             Some(When::Height(height)) => flags.push(format!("--to-height={height}").into()),
             Some(When::Time(time_ms)) => flags.push(format!("--to-time-ms={time_ms}").into()),
             Some(When::Day(_)) => unreachable!("a day was turned into a time"),
@@ -80,7 +80,7 @@ impl Source {
         let options = [("--keys", &self.keys), ("--from", &self.from)];
         let paths: String =
             options.iter().filter_map(|(name, path)| Some(format!(" {name} {}", shell_path(path.as_ref()?)))).collect();
-        Ok(match self.to.map(|to| when::in_blocks(to, false)).transpose()? {
+        Ok(match self.cut()? {
             Some(When::Height(height)) => format!("{paths} --to block:{height}"),
             Some(When::Time(time_ms)) => format!("{paths} --to {}", when::utc(time_ms)),
             Some(When::Day(_)) => unreachable!("a day was turned into a time"),
@@ -102,7 +102,7 @@ pub fn flag(name: &str, path: &Path) -> OsString {
 }
 
 pub fn run(context: &Context, args: RestoreArgs) -> Result<(), Failure> {
-    let mut flags = args.source.flags(&args.dir)?;
+    let mut flags = args.options.flags(&args.dir)?;
     flags.extend(args.config.map(|config| flag("--config", &config)));
     if args.dry_run {
         flags.push("--dry-run".into());

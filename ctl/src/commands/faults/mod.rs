@@ -3,7 +3,6 @@
 
 mod route;
 
-use crate::dev_advice;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -17,6 +16,7 @@ use serde_json::{Value, json};
 
 use crate::args::duration;
 use crate::context::Context;
+use crate::dev_advice;
 use crate::failure::{Failure, NO_QUORUM_HINT};
 use crate::output::note;
 

@@ -1,12 +1,11 @@
 //! `block` and `blocks`: show the chain.
 
-use raftbank_client::NodeClient;
 use std::fmt::Display;
 use std::ops::Range;
 
 use clap::Args;
 use raftbank_api::When;
-use raftbank_client::{ApiError, when};
+use raftbank_client::{ApiError, NodeClient, when};
 use raftbank_ledger::{Block, Entry, Header, Outcome};
 use raftbank_proofs::block_json;
 use serde_json::json;

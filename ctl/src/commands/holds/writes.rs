@@ -1,9 +1,10 @@
 //! `capture`, `adjust` and `void`: the writes that use a hold. `hold` and `transfer --pending` create one.
 
+use std::time::Duration;
+
 use clap::Args;
 use raftbank_client::Form;
 use raftbank_client::bodies::NewStep;
-use std::time::Duration;
 
 use crate::args::{AmountArg, AssetArg, DateArg, MemoArg, WriteArgs, hold_timeout};
 use crate::context::Context;

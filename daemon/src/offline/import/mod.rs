@@ -1,73 +1,35 @@
-//! `--import`: creates a node's data directory from a complete export of a chain. As after a restore, the node is the
-//! only member of a cluster with a [new identity](super::takeover).
+//! `--import`: takes the chain from a complete export.
 
 use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 
-use raftbank_ledger::{Genesis, Hash, Tip};
+use raftbank_ledger::{Genesis, Tip};
 use raftbank_os::time::utc_seconds;
 use raftbank_proofs::{Export, ExportError, ProofError};
 use raftbank_service::Failure;
 
-use crate::args::Output;
 use crate::config::Config;
 use crate::config::genesis::GenesisBlock;
 use crate::data_dir;
 use crate::failure::invalid;
 use crate::offline::chain_writer::ChainWriter;
+use crate::offline::create::Taken;
 use crate::offline::progress::ProgressLine;
-use crate::offline::staging;
-use crate::offline::takeover::{NewCluster, Takeover, next_steps};
 
-/// The result of an import.
-#[derive(Debug)]
-pub struct Imported {
-    /// The last block of the export. The block after it gives the cluster its new identity.
-    tip: Tip,
-    /// The root of the log tree at that block.
-    log_root: Hash,
-    /// The identity of the cluster that was exported.
-    previous_cluster: Hash,
-    cluster: NewCluster,
-}
-
-impl Imported {
-    /// Renders the result for `--output`.
-    pub fn report(&self, config: &Config, output: Output) -> String {
-        let Self { tip, log_root, previous_cluster, cluster } = self;
-        let dir = config.node.data_dir.display();
-        if output == Output::Json {
-            let object = serde_json::json!({
-                "schema": 1, "data_dir": dir.to_string(), "node": config.node.id, "height": tip.height,
-                "head": tip.hash.to_string(), "log_root": log_root.to_string(),
-                "cluster": cluster.identity.to_string(), "previous_cluster": previous_cluster.to_string(),
-            });
-            return object.to_string();
-        }
-        let mut lines = vec![
-            format!("imported {dir} up to block {}, made at {}", tip.height, utc_seconds(tip.time_ms)),
-            format!("that block has the hash {}", tip.hash),
-        ];
-        lines.extend(cluster.describe(config));
-        lines.extend(next_steps(config));
-        lines.join("\n")
-    }
-}
-
-/// Creates the node's data directory from an export. Creates the node's key if it has none.
-pub fn import(config: &Config, export: &Path) -> Result<Imported, Failure> {
-    staging::check_outside(&config.node.data_dir, "importing", export)?;
-    staging::create(&config.node.data_dir, "importing", |staged| {
-        let takeover = Takeover::prepare(config)?;
-        let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
-        let writer = replay(config, staged, Export::new(BufReader::new(file)))?;
-        let state = writer.state();
-        let tip = state.tip().clone();
-        let log_root = state.log().root();
-        let previous_cluster = state.members().identity(state.cluster_id());
-        Ok(Imported { tip, log_root, previous_cluster, cluster: takeover.finish(writer)? })
-    })
+/// Executes the export into the directory `new`.
+pub fn take(config: &Config, export: &Path, new: &Path) -> Result<Taken, Failure> {
+    let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
+    let writer = replay(config, new, Export::new(BufReader::new(file)))?;
+    let Tip { height, hash, time_ms, .. } = writer.state().tip();
+    let log_root = writer.state().log().root().to_string();
+    let json = serde_json::json!({ "schema": 1, "height": height, "head": hash.to_string(), "log_root": log_root });
+    let dir = config.node.data_dir.display();
+    let text = format!(
+        "imported {dir} up to block {height}, made at {}\nthat block has the hash {hash}",
+        utc_seconds(*time_ms)
+    );
+    Ok(Taken { writer: Some(writer), text, json, ..Taken::default() })
 }
 
 /// Executes all blocks into a new data directory.

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use raftbank_ledger::{Account, Amount, Block, NodeName, Operation, Request, RequestId, State, pow};
+use raftbank_member::job::{Made, Source};
 use raftbank_proofs::block_json;
 use raftbank_service::config::Settings;
 use raftbank_store::{Expected, SledStore};
@@ -12,7 +13,12 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::config::node_key;
+use crate::offline::create::{Caller, member};
 use crate::verify;
+
+pub(crate) fn import(config: &Config, export: &Path) -> Result<Made, Failure> {
+    member(config, Source::Export, Caller::Operator, &[export], |area| take(config, export, &area.new_dir()))
+}
 
 const GENESIS: &str = "name = \"test\"\nsalt = \"salt\"\ndifficulty = 2\ntime_ms = 1000\n\
                        [members]\nn1 = \"0101010101010101010101010101010101010101010101010101010101010101\"\n\
@@ -59,7 +65,7 @@ pub(crate) fn chain(genesis: &GenesisBlock, blocks: u64) -> (Vec<Block>, State) 
     (chain, state)
 }
 
-fn write_export(fixture: &Fixture, blocks: &[Block]) -> PathBuf {
+pub(crate) fn write_export(fixture: &Fixture, blocks: &[Block]) -> PathBuf {
     let path = fixture.dir.path().join("chain.jsonl");
     let lines: String = blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
     fs::write(&path, lines).unwrap();
@@ -72,9 +78,11 @@ fn imported_node_has_the_same_ledger_under_a_new_identity() {
     let (blocks, state) = chain(&fixture.genesis, 40);
     let export = write_export(&fixture, &blocks);
     let imported = import(&fixture.config, &export).unwrap();
-    assert_eq!((&imported.tip, imported.log_root), (state.tip(), state.log().root()));
-    assert_eq!(imported.previous_cluster, fixture.genesis.cluster_id);
-    assert_ne!(imported.cluster.identity, imported.previous_cluster);
+    assert_eq!(imported.json["head"], state.tip().hash.to_string());
+    assert_eq!(imported.json["log_root"], state.log().root().to_string());
+    let recovery = imported.recovery.unwrap();
+    assert_eq!((recovery.height, &recovery.previous_cluster), (40, &fixture.genesis.cluster_id.to_string()));
+    assert_ne!(recovery.cluster, recovery.previous_cluster);
     let copy = SledStore::open_copy(&fixture.config.node.data_dir).unwrap();
     let report = verify::chain(&copy.reader, None, &mut |_, _| true).unwrap().unwrap();
     assert_eq!((report.problem, report.blocks), (None, 42));
@@ -85,7 +93,7 @@ fn imported_node_has_the_same_ledger_under_a_new_identity() {
     let (_store, _reader, opened) = SledStore::open(&fixture.config.node.data_dir, &expected).unwrap();
     assert!(opened.state.accounts().eq(state.accounts()));
     let members = opened.state.members();
-    assert_eq!(members.identity(fixture.genesis.cluster_id), imported.cluster.identity);
+    assert_eq!(members.identity(fixture.genesis.cluster_id).to_string(), recovery.cluster);
     let key = node_key::public(&node_key::load_newest(&fixture.config.node.key).unwrap());
     let all: Vec<_> = members.iter().map(|(number, member)| (number, member.key)).collect();
     assert_eq!(all, [(opened.meta.number, key)]);

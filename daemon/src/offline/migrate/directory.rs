@@ -6,6 +6,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::Hash;
+use raftbank_member::data_dir::FORMAT3_PREFIX;
 use raftbank_os::file::read_prefix;
 use raftbank_service::Failure;
 use raftbank_store::RawRows;
@@ -13,7 +14,6 @@ use raftbank_store::RawRows;
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
 
-const META_PREFIX: &[u8] = b"RAFTBANK\0\0\0\x03";
 const WATERMARK_MAGIC: &[u8] = b"RBMARK01";
 /// `mark` has two slots that are written in turn, each at the start of a page.
 const WATERMARK_PAGE_BYTES: usize = 4_096;
@@ -65,11 +65,6 @@ struct OldRecord<'a> {
     block: Option<&'a [u8]>,
 }
 
-/// Whether `dir` says that it has format 3.
-pub fn is_format3(dir: &Path) -> bool {
-    read_small(&dir.join("meta")).is_ok_and(|bytes| checked(&bytes).is_some_and(|body| body.starts_with(META_PREFIX)))
-}
-
 impl OldMeta {
     pub fn read(dir: &Path) -> Result<Self, Failure> {
         let path = dir.join("meta");
@@ -84,7 +79,7 @@ impl OldMeta {
         let corrupt = || Failure::Corrupt(format!("{} is corrupt: migrate another member", path.display()));
         let mut body = checked(&bytes).ok_or_else(corrupt)?;
         let prefix: [u8; 12] = take(&mut body).ok_or_else(corrupt)?;
-        if prefix != META_PREFIX {
+        if prefix != FORMAT3_PREFIX {
             let format = u32::from_be_bytes([prefix[8], prefix[9], prefix[10], prefix[11]]);
             let advice = if format < 3 { "start a node of format 3 on it once" } else { "it needs no migration" };
             return Err(Failure::Usage(format!("{} has format {format}, not 3: {advice}", dir.display())));

@@ -19,53 +19,50 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
+use raftbank_member::data_dir::is_format3;
+use raftbank_member::job::{self, Made};
 use raftbank_os::file::read_prefix;
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, Export, ExportError, Head, ProofError, normalize, read_limit};
-use raftbank_service::config::Settings;
 use raftbank_service::{Failure, output};
 
 use self::report::{MigrationReport, REPORT_NAME};
 use self::source::{Scratch, Source};
 use self::survey::ChainSummary;
 use crate::args::Args;
-use crate::config::Config;
-use crate::config::node_key;
-use crate::data_dir::{self, first_use};
+use crate::config::{Config, node_key};
+use crate::data_dir;
 use crate::offline::chain_writer::ChainWriter;
-use crate::offline::staging;
+use crate::offline::create::staging::Staging;
+use crate::offline::create::{self, Caller, Taken, earlier_use};
 
-/// Migrates or inspects `old`, a data directory or an export. Returns the text for standard output.
-pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
+/// Verifies the hashes of `old`, a data directory or an export, and says where it ends.
+pub fn inspect(args: &Args, old: &Path) -> Result<String, Failure> {
     let checkpoint = args.checkpoint.as_deref().map(read_checkpoint).transpose()?;
-    if args.inspect {
-        let scratch = Scratch::temporary()?;
-        let source = Source::open(old, &scratch)?;
-        return Ok(report::inspection(&ChainSummary::of(&source, checkpoint.as_ref())?, args.output));
-    }
-    let config = Config::load(&args.config)?;
+    let scratch = Scratch::temporary()?;
+    let source = Source::open(old, &scratch)?;
+    Ok(report::inspection(&ChainSummary::of(&source, checkpoint.as_ref())?, args.output))
+}
+
+/// Migrates `old`.
+pub fn run(args: &Args, config: &Config, old: &Path) -> Result<Made, Failure> {
+    let checkpoint = args.checkpoint.as_deref().map(read_checkpoint).transpose()?;
     let dir = &config.node.data_dir;
-    if dir.join(REPORT_NAME).exists() {
+    if dir.join(REPORT_NAME).exists() && create::refuse_unfinished(dir).is_ok() {
         return Err(Failure::Usage(format!(
             "{} is not empty: it holds a finished migration, and any payments made since. Start the node",
             dir.display()
         )));
     }
-    setup::check_target(&config, &args.config, old)?;
-    staging::check_outside(dir, "migrating", old)?;
-    let report = staging::create(dir, "migrating", |staged| {
+    setup::check_target(config, &args.config, old)?;
+    create::member(config, job::Source::Format3, Caller::Operator, &[old], |staging| {
         let mut created = Vec::new();
-        migrate(&config, old, checkpoint.as_ref(), staged, &mut created).inspect_err(|_| setup::remove(&created))
-    });
-    let report = report.map_err(|failure| failure.at("node.data_dir", dir))?;
-    if let Some(warning) = report.warning() {
-        output::note(format_args!("raftbankd: warning: {warning}"));
-    }
-    Ok(report.render(args.output))
+        take(config, old, checkpoint.as_ref(), staging, &mut created).inspect_err(|_| setup::remove(&created))
+    })
 }
 
 /// Fails with the commands that migrate `dir` if it has format 3.
 pub fn refuse_directory(dir: &Path, config_file: &Path) -> Result<(), Failure> {
-    if !directory::is_format3(dir) {
+    if !is_format3(dir) {
         return Ok(());
     }
     Err(Failure::Usage(format!(
@@ -91,14 +88,15 @@ pub fn refuse_export(export: &Path) -> Result<(), Failure> {
 }
 
 /// Lists in `created` the files that it creates outside the data directory.
-fn migrate(
+fn take(
     config: &Config,
     old: &Path,
     checkpoint: Option<&Head>,
-    staged: &Path,
+    staging: &Staging,
     created: &mut Vec<PathBuf>,
-) -> Result<MigrationReport, Failure> {
-    let scratch = Scratch::beside(&config.node.data_dir)?;
+) -> Result<Taken, Failure> {
+    let staged = &staging.new_dir();
+    let scratch = Scratch::at(staging.scratch())?;
     let source = Source::open(old, &scratch)?;
     let survey = ChainSummary::of(&source, checkpoint)?;
     let comparison = peers::compare(&source, &survey, &scratch)?;
@@ -106,7 +104,10 @@ fn migrate(
     let renames = survey.names.renames();
     let genesis = genesis::convert(&survey, &renames, &config.node.id, node_key::public(&key))?;
     // With the same key, a second migration has the first one's cluster id, but none of its later payments.
-    first_use::check(config, None, genesis.cluster_id, 1, &key)?;
+    let earlier_use = earlier_use::find(config, None, genesis.cluster_id, 1, &key)?;
+    if earlier_use.is_some() {
+        return Ok(Taken { earlier_use, ..Taken::default() });
+    }
 
     let mut writer = ChainWriter::create(staged, config, &genesis)?;
     replay::replay(&source, &survey, &renames, &mut writer)?;
@@ -114,7 +115,10 @@ fn migrate(
     data_dir::keep_genesis(staged, &genesis.block)?;
     let report = MigrationReport::new(config, &state, survey, comparison, renames, created.clone());
     data_dir::write_new(staged, REPORT_NAME, format!("{:#}\n", report.json()).as_bytes())?;
-    Ok(report)
+    if let Some(warning) = report.warning() {
+        output::note(format_args!("raftbankd: warning: {warning}"));
+    }
+    Ok(Taken { text: report.table(), json: report.json(), ..Taken::default() })
 }
 
 fn read_checkpoint(path: &Path) -> Result<Head, Failure> {

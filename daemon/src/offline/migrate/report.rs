@@ -60,13 +60,6 @@ impl MigrationReport {
         }
     }
 
-    pub fn render(&self, output: Output) -> String {
-        match output {
-            Output::Table => self.table(),
-            Output::Json => self.json().to_string(),
-        }
-    }
-
     /// Returns what the operator must still rule out, unless a quorum's logs or a checkpoint of the head were seen.
     pub fn warning(&self) -> Option<String> {
         let height = self.old.head.height;
@@ -103,7 +96,7 @@ impl MigrationReport {
         })
     }
 
-    fn table(&self) -> String {
+    pub fn table(&self) -> String {
         let dir = self.data_dir.display();
         let node = &self.node;
         let mut rows = survey_rows(&self.old);
@@ -124,7 +117,7 @@ impl MigrationReport {
         format!(
             "Created the data directory {dir} for node {node}, the cluster's only member, at height {}\n{}\n\n\
              next: copy {} to the relays' machines, and start the relays and this node.\n\
-             Add the other members with `bankctl member add`; do not migrate them (migration.md)",
+             Add the other members with `bankctl cluster add`; do not migrate them (migration.md)",
             self.tip.height,
             table(&rows),
             self.relay_secret.display()

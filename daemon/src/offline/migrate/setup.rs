@@ -2,23 +2,21 @@
 
 use std::path::{Path, PathBuf};
 
+use raftbank_member::data_dir::{is_format3, with_suffix};
 use raftbank_os::write::create_private;
 use raftbank_proofs::SignerKey;
 use raftbank_service::{Failure, output};
 use raftbank_wire::admission::Secret;
 
-use super::directory;
-use crate::config::Config;
-use crate::config::node_key;
-use crate::data_dir;
-use crate::random;
+use crate::config::{Config, node_key};
+use crate::{data_dir, random};
 
 /// Fails if writing the new data directory would touch an old one.
 pub fn check_target(config: &Config, config_file: &Path, old: &Path) -> Result<(), Failure> {
     let dir = &config.node.data_dir;
     let real_old = old.canonicalize().ok();
     let is_old = |path: &Path| real_old.is_some() && path.canonicalize().ok() == real_old;
-    if directory::is_format3(dir) {
+    if is_format3(dir) {
         let remedy = if is_old(dir) {
             move_and_migrate_command(dir, config_file)
         } else {
@@ -31,7 +29,7 @@ pub fn check_target(config: &Config, config_file: &Path, old: &Path) -> Result<(
         )));
     }
     let absolute = std::path::absolute(dir).unwrap_or_else(|_| dir.clone());
-    if directory::is_format3(old) && absolute.ancestors().any(is_old) {
+    if is_format3(old) && absolute.ancestors().any(is_old) {
         let dir = dir.display();
         let old = old.display();
         return Err(Failure::Usage(format!("node.data_dir = \"{dir}\" must not be inside the old directory {old}")));
@@ -86,10 +84,7 @@ fn with_remedy(failure: Failure, key: &str, section: &str) -> Failure {
 
 /// The path that an old data directory is moved to.
 fn aside(dir: &Path) -> PathBuf {
-    // Going through the components drops a trailing slash.
-    let mut name = dir.components().as_path().as_os_str().to_owned();
-    name.push(".format3");
-    name.into()
+    with_suffix(dir, "format3")
 }
 
 fn quoted(path: &Path) -> String {

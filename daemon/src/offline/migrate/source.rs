@@ -1,6 +1,6 @@
 //! The source of the old chain: a data directory or an export.
 
-use std::fs::{self, DirBuilder, File, TryLockError};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufReader};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,6 @@ use raftbank_proofs::{Export, ExportError, format3};
 use raftbank_service::Failure;
 
 use super::directory::{LogEnd, OldDirectory};
-use crate::offline::staging;
 
 /// An old chain that can be read more than once.
 pub enum Source {
@@ -91,7 +90,7 @@ impl Source {
 }
 
 /// A private directory for copies, removed on drop.
-pub struct Scratch(pub PathBuf, #[expect(dead_code, reason = "holds a lock")] File);
+pub struct Scratch(pub PathBuf);
 
 impl Scratch {
     /// Creates one in the temporary directory.
@@ -99,27 +98,11 @@ impl Scratch {
         Self::at(scratch_dir().join(scratch_prefix(scratch_id()) + "inspect"))
     }
 
-    /// Creates one beside a data directory, where there is room for a log. Its name is fixed, so that the next run
-    /// removes what a killed one left.
-    pub fn beside(data_dir: &Path) -> Result<Self, Failure> {
-        Self::at(staging::beside(data_dir, "migration-scratch")?)
-    }
-
-    /// Creates one at `path`, or empties the one that is there.
+    /// Creates one at `path`.
     pub fn at(path: PathBuf) -> Result<Self, Failure> {
-        let failed = || Failure::io(format!("creating {}", path.display()));
-        fs::create_dir_all(path.parent().unwrap_or(&path)).map_err(failed())?;
-        DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(failed())?;
-        let lock = File::open(&path).map_err(failed())?;
-        lock.try_lock().map_err(|error| match error {
-            TryLockError::WouldBlock => Failure::Usage(format!("another migration is using {}", path.display())),
-            TryLockError::Error(error) => failed()(error),
-        })?;
-        for entry in fs::read_dir(&path).map_err(failed())? {
-            let left = entry.map_err(failed())?.path();
-            fs::remove_dir_all(&left).or_else(|_| fs::remove_file(&left)).map_err(failed())?;
-        }
-        Ok(Self(path, lock))
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        created.map_err(Failure::io(format!("creating {}", path.display())))?;
+        Ok(Self(path))
     }
 }
 

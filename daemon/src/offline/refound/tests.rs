@@ -3,20 +3,24 @@
 
 use std::fs;
 
-use raftbank_store::{Expected, Store};
+use raftbank_member::job::{Job, Made, Source, Stage, Task, TaskKind};
+use raftbank_store::{Expected, SledStore, Store};
 
 use super::*;
+use crate::offline::create::member;
 use crate::offline::import::tests::{Fixture, chain, fixture};
 
 /// Creates the data directory of member 1 with these blocks, of which the first is block 0.
 fn create_member(fixture: &Fixture, blocks: &[Block]) -> Result<(), Failure> {
-    staging::create(&fixture.config.node.data_dir, "importing", |staged| {
-        let mut writer = ChainWriter::create(staged, &fixture.config, &fixture.genesis)?;
-        for block in &blocks[1..] {
-            writer.append(block)?;
-        }
-        writer.finish(1).map(drop)
-    })
+    let mut writer = ChainWriter::create(&fixture.config.node.data_dir, &fixture.config, &fixture.genesis)?;
+    for block in &blocks[1..] {
+        writer.append(block)?;
+    }
+    writer.finish(1).map(drop)
+}
+
+fn refound(Fixture { config, genesis, .. }: &Fixture, caller: Caller) -> Result<Made, Failure> {
+    member(config, Source::OwnData, caller, &[], |area| take(config, genesis, None, caller, area))
 }
 
 #[test]
@@ -25,7 +29,7 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let (blocks, before) = chain(&fixture.genesis, 40);
     create_member(&fixture, &blocks).unwrap();
     let dir = &fixture.config.node.data_dir;
-    let summary = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap();
+    let summary = refound(&fixture, Caller::Operator).unwrap().text;
     let expected = Expected { cluster_id: fixture.genesis.cluster_id, node: fixture.config.node.id.clone() };
     let (store, _reader, opened) = SledStore::open(dir, &expected).unwrap();
     let state = opened.state;
@@ -43,72 +47,33 @@ fn survivor_keeps_its_chain_and_becomes_the_only_member() {
     let (store, _reader, opened) = SledStore::open(&old, &expected).unwrap();
     assert_eq!(opened.state.tip(), before.tip());
     store.close().unwrap();
-    assert_eq!(
-        refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap_err().exit_code(),
-        2,
-        "the old directory is kept"
-    );
+    assert_eq!(refound(&fixture, Caller::Operator).unwrap_err().exit_code(), 2, "the old directory is kept");
 }
 
 #[test]
-fn second_recovery_keeps_the_old_data_of_both() {
+fn job_of_bankctl_makes_one_identity_however_often_it_runs_and_keeps_all_old_data() {
     let fixture = fixture();
+    let node = &fixture.config.node;
     create_member(&fixture, &chain(&fixture.genesis, 3).0).unwrap();
+    let mut kept = Vec::new();
     for _ in 0..2 {
-        let kept = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Recovery).unwrap();
-        assert_eq!(Path::new(&kept), fixture.dir.path().join("data.before-refounding"));
+        let task = Task { command: String::new(), replaces: true, kind: TaskKind::Recover(().into()) };
+        Job { source: Source::OwnData, stage: Stage::Building, task: Some(task) }.write(&node.data_dir).unwrap();
+        let [made, again] = [(); 2].map(|()| refound(&fixture, Caller::Bankctl).unwrap());
+        assert_eq!((&made.recovery, &made.old_data), (&again.recovery, &again.old_data));
+        assert_eq!(raftbank_member::history::last_recovery(node).unwrap(), made.recovery);
+        kept.extend(made.old_data);
     }
-    let names = staging::names(fixture.dir.path()).unwrap();
-    let earlier = names.iter().filter(|name| name.to_string_lossy().starts_with("data.before-refounding.old-"));
-    assert_eq!(earlier.count(), 1);
+    let heights: Vec<_> = kept.iter().map(|dir| SledStore::open_copy(dir).unwrap().opened.state.tip().height).collect();
+    assert_eq!(heights, [3, 4]);
 }
 
 #[test]
 fn genesis_only_chain_has_nothing_to_recover() {
     let fixture = fixture();
     create_member(&fixture, &chain(&fixture.genesis, 0).0).unwrap();
-    let failure = refound(&fixture.config, &fixture.genesis, LeaderCheck::Skip, Caller::Operator).unwrap_err();
+    let failure = refound(&fixture, Caller::Operator).unwrap_err();
     assert_eq!(failure.exit_code(), 2, "{failure}");
     assert!(failure.to_string().contains("nothing to recover"), "{failure}");
     assert_eq!(fs::read_dir(fixture.dir.path()).unwrap().count(), 1, "only the data directory");
-}
-
-#[test]
-fn swap_that_stops_after_any_step_starts_no_node_and_can_be_finished() {
-    let fixture = fixture();
-    let config = &fixture.config;
-    let dir = &config.node.data_dir;
-    let kept = kept_dir(dir).unwrap();
-    let (blocks, _) = chain(&fixture.genesis, 3);
-    for steps in 1.. {
-        create_member(&fixture, &blocks).unwrap();
-        let old = SledStore::meta(dir).unwrap();
-        let survivor = Survivor::of(read(config, &fixture.genesis, Caller::Operator).unwrap()).unwrap();
-        let new = dir.join(swap::NEW);
-        survivor.adopt(config, &fixture.genesis, &new).unwrap();
-        let (_, identity) = fill(config, &fixture.genesis, &survivor, &new).unwrap();
-        drop(survivor);
-        for _ in 1..steps {
-            swap::step(dir, &kept).unwrap();
-        }
-        if swap::step(dir, &kept).unwrap() == swap::Swap::Finished {
-            assert!(!is_interrupted(dir), "{steps} steps");
-            assert!(steps > 8, "{steps} steps");
-            return;
-        }
-
-        assert!(is_interrupted(dir), "step {steps}");
-        // This much also holds for releases that know nothing of the swap.
-        assert!(!SledStore::is_vacant(dir).unwrap(), "step {steps}");
-        assert!(SledStore::meta(dir).ok().is_none_or(|meta| meta != old), "step {steps}");
-        let failure = create_member(&fixture, &blocks).unwrap_err();
-        assert!(failure.to_string().contains("repeat `raftbankd --refound`"), "{failure}");
-
-        let summary = resume(config, Caller::Operator).unwrap();
-        assert!(summary.contains(&identity.to_string()), "{summary}");
-        assert!(summary.contains("at block 4"), "{summary}");
-        assert_eq!(SledStore::open_copy(&kept).unwrap().opened.meta, old);
-        fs::remove_dir_all(dir).unwrap();
-        fs::remove_dir_all(&kept).unwrap();
-    }
 }

@@ -14,11 +14,8 @@ use super::dropped::{Control, FILE_NAME, Listed, Summary};
 use super::plan::{Cut, Plan};
 use super::tokens::{self, ValidToken};
 use crate::args::Output;
-use crate::config::Config;
 use crate::failure::of_store;
 use crate::format::grouped;
-use crate::offline::refound::Caller;
-use crate::offline::takeover::{NewCluster, next_steps};
 
 /// The most damaged files that are named.
 const DAMAGE_MAX: usize = 20;
@@ -56,13 +53,6 @@ impl CopyUse {
     }
 }
 
-/// A finished restore.
-#[derive(Debug)]
-pub struct Restored {
-    pub(super) replayed: Replayed,
-    pub(super) cluster: NewCluster,
-}
-
 impl Replayed {
     /// The result of a dry run, for `--output`.
     pub fn report(&self, output: Output) -> String {
@@ -75,8 +65,18 @@ impl Replayed {
         [self.details(None), vec![result]].concat().join("\n")
     }
 
+    /// The text after a restore into `dir`.
+    pub(super) fn restored(&self, dir: &Path) -> String {
+        let mut lines = self.details(Some(dir));
+        let keys = self.plan.survey.keys.as_ref();
+        lines.extend(keys.map(|(keys, _)| format!("earlier receipts verify against {}", keys.display())));
+        let time = utc_seconds(self.tip.time_ms);
+        lines.push(format!("restored {} up to block {}, made at {time}", dir.display(), self.tip.height));
+        lines.join("\n")
+    }
+
     /// `data_dir` is absent in a dry run.
-    fn json(&self, data_dir: Option<&Path>) -> Value {
+    pub(super) fn json(&self, data_dir: Option<&Path>) -> Value {
         let Self { plan, copy, tip, level, requests, totals, dropped, last_read, tokens } = self;
         let total = |Total { asset, accounts, positive, negative }: &Total| {
             let mut row =
@@ -222,38 +222,6 @@ impl Replayed {
             );
         }
         lines
-    }
-}
-
-impl Restored {
-    /// The result, for `--output`.
-    pub fn report(&self, config: &Config, output: Output, caller: Caller) -> String {
-        let Self { replayed, cluster } = self;
-        let dir = &config.node.data_dir;
-        let node = &config.node.id;
-        let Replayed { plan, tip, .. } = replayed;
-        if output == Output::Json {
-            let mut object = replayed.json(Some(dir));
-            object["data_dir"] = dir.to_string_lossy().into();
-            object["node"] = node.as_str().into();
-            object["cluster"] = cluster.identity.to_string().into();
-            return object.to_string();
-        }
-        let mut lines = replayed.details(Some(dir));
-        lines.push(format!(
-            "restored {} up to block {}, made at {}",
-            dir.display(),
-            tip.height,
-            utc_seconds(tip.time_ms)
-        ));
-        lines.extend(cluster.describe(config));
-        if let Some((keys, _)) = &plan.survey.keys {
-            lines.push(format!("earlier receipts verify against {}", keys.display()));
-        }
-        if caller != Caller::Recovery {
-            lines.extend(next_steps(config));
-        }
-        lines.join("\n")
     }
 }
 

@@ -1,11 +1,12 @@
 //! The form for transfers and holds.
 
+use std::time::Duration;
+
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use raftbank_client::bodies::NewStep;
 use raftbank_client::ledger::RequestId;
 use raftbank_client::{Form, account};
-use std::time::Duration;
 
 use crate::api::write::Write;
 use crate::problem::Problem;

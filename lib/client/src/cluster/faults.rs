@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crate::RelayClient;
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply};
 use tokio::time::timeout;
+
+use crate::RelayClient;
 
 /// The partition and the link faults.
 #[derive(Clone, Debug)]

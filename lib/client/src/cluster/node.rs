@@ -1,6 +1,5 @@
 //! Requests that map to one call of a node: keys, status, blocks, checkpoints and membership.
 
-use crate::input::names::usage_error;
 use std::time::Duration;
 
 use raftbank_api::member_health::LAG_MS_MAX;
@@ -12,6 +11,7 @@ use raftbank_api::{
 use raftbank_ledger::{Block, Hash, RequestId};
 use raftbank_query::unknown_request;
 
+use crate::input::names::usage_error;
 use crate::transport::{answer, damaged, newer, unexpected};
 use crate::{NodeClient, Stream};
 

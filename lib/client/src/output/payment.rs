@@ -1,9 +1,10 @@
 //! A payment's amount and state, as [`Summary`] defines them: in JSON and in a sentence.
 
-use crate::bodies::{PaymentAmountBody, PaymentSummaryBody, RefundedToBody, RequestBody};
-use crate::{Calendar, Shown};
 use raftbank_ledger::{Asset, Balance, Entry, EntryLine, LineKind, Money, Outcome, RequestId, Step};
 use raftbank_query::summary::RefundedTo;
+
+use crate::bodies::{PaymentAmountBody, PaymentSummaryBody, RefundedToBody, RequestBody};
+use crate::{Calendar, Shown};
 pub use raftbank_query::summary::{Progress, State, Summary, main_step};
 pub use raftbank_query::{listed_day, refund_balances};
 

@@ -1,9 +1,8 @@
 //! Assembles proofs from a node's responses. The node is not trusted: each proof is checked before it is returned.
 
-use raftbank_api::Consistency;
 use std::borrow::Cow;
 
-use raftbank_api::{ApiError, FailKind, MemberPart, StatusReply};
+use raftbank_api::{ApiError, Consistency, FailKind, MemberPart, StatusReply};
 use raftbank_ledger::merkle::Levels;
 use raftbank_ledger::{Account, Block, Hash, Header, NodeName};
 use raftbank_proofs::{

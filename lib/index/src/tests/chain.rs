@@ -1,16 +1,15 @@
 //! A chain with its index, and a client that queries it.
 
-use raftbank_api::{FactsQuery, Listing, Query};
-use raftbank_ledger::{Step, Transaction};
-use raftbank_query::{Facts, Freshness, Gathering};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftbank_api::{ApiError, FailKind, NodeReply};
-use raftbank_ledger::{Block, Delta, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State};
-use raftbank_query::{Error as QueryError, Sink};
+use raftbank_api::{ApiError, FactsQuery, FailKind, Listing, NodeReply, Query};
+use raftbank_ledger::{
+    Block, Delta, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State, Step, Transaction,
+};
+use raftbank_query::{Error as QueryError, Facts, Freshness, Gathering, Sink};
 use tempfile::TempDir;
 
 use super::account;

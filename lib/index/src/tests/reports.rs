@@ -5,7 +5,6 @@ use raftbank_api::{
     SearchQuery, When,
 };
 use raftbank_ledger::{AccountState, Asset, Balance, Day, Entry, Leg, Operation, Original, Pending, Request};
-
 use raftbank_query::Error;
 
 use super::chain::{IndexedChain, TestSink, code};

@@ -1,9 +1,8 @@
 //! Draws, holds that change, open steps and annotations, in cases whose answers can be read off.
 
-use raftbank_api::FactsQuery;
 use std::cell::Cell;
 
-use raftbank_api::Posting;
+use raftbank_api::{FactsQuery, Posting};
 use raftbank_ledger::{
     AccountState, Asset, Decision, Genesis, Leg, Metadata, Operation, Original, Outcome, Request, Step, Transaction,
 };

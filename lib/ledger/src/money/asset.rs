@@ -3,8 +3,9 @@
 //! An amount is an integer in minor units, written with its asset's decimals: `12.50`. A ledger either has assets from
 //! its genesis file on, or uses whole units ([`Asset::NONE`]) permanently.
 
-use serde::{Deserialize, Serialize};
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use super::account_state::OVERDRAFT_UNLIMITED;
 use super::amount::{Amount, AmountError, Balance};

@@ -1,7 +1,8 @@
 //! Outcomes of requests, and their canonical bytes (`docs/reference/formats.md`).
 
-use serde::{Deserialize, Serialize};
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use crate::bytes::DecodeError;
 

@@ -64,6 +64,7 @@ impl Victim<'_> {
                 members: program.byte().into(),
                 unheard: program.chunk().iter().map(|number| u16::from(number % 8)).collect(),
                 is_out_of_space: program.byte() % 2 == 1,
+                is_short_of_space: true,
                 ..beacon(program.near(self.node.state().tip().height))
             })),
             17 => Body::Refused { incarnation: program.near(self.incarnation), why: DropReason::OtherIncarnation },

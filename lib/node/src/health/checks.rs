@@ -240,6 +240,8 @@ impl Node {
             }
         );
         Some(match self.peers.is_linked() {
+            // The remaining relay may be this machine's own, which no other member reaches either.
+            true if !self.peers.has_quorum(&self.cx) => Finding::warning(check, message, remedy),
             true => Finding::warning(check, format!("{message}. The remaining relays carry all traffic"), remedy),
             false => Finding::problem(check, message, remedy),
         })
@@ -277,6 +279,10 @@ impl Node {
         }
         let message =
             format!("{STALLED_OR_CUT_OFF}: {voters_reachable} of {voters} voters are reachable; missing: {missing}");
+        // A member that was removed hears nobody, although the cluster may be well.
+        if is_delisted(self.peers.relays()) || self.cx.members().get(self.cx.id().0).is_none() {
+            return Some(Finding::problem(check, message, IF_REMOVED).about(names));
+        }
         let recovery = if is_upgrading { "" } else { ", or recover if they are lost (runbook.md, Quorum loss)" };
         Some(Finding::problem(check, message, format!("{remedy}{recovery}")).about(names))
     }

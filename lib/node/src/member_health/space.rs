@@ -12,8 +12,8 @@ use crate::node::Node;
 
 impl Node {
     /// Records a new measurement of this node's disk, and tells the peers at once.
-    pub(crate) fn space_changed(&mut self, is_out_of_space: bool) {
-        self.cx.set_out_of_space(is_out_of_space);
+    pub(crate) fn space_changed(&mut self, is_out_of_space: bool, is_short: bool) {
+        self.cx.set_space(is_out_of_space, is_short);
         self.peers.announce(self.standing(), self.announced_log_end(), &mut self.cx);
     }
 
@@ -37,17 +37,20 @@ impl Node {
         working.max_by_key(|peer| peer.matched).map(|peer| peer.id)
     }
 
-    /// Reports the other members that are out of space. This node's own disk has a finding with the figures.
+    /// Reports the other members that are out of space or short of it. This node's own disk has a finding with the figures.
     pub(crate) fn members_out_of_space(&self, report: Option<&LeaderReport>) -> Option<Finding> {
-        let others = report?.members.iter().filter(|member| member.number != self.cx.id().0);
-        let full: Vec<_> = others.filter(|it| it.is_out_of_space()).map(|it| NodeId(it.number)).collect();
-        if full.is_empty() {
-            return None;
-        }
+        let is_full = |id: NodeId| report.and_then(|report| report.member(id.0)).is_some_and(|it| it.is_out_of_space());
+        let is_short = |id: NodeId| self.peers.get(id).is_some_and(|peer| peer.is_short_of_space);
+        let others = self.cx.members().iter().map(|(number, _)| NodeId(number)).filter(|id| *id != self.cx.id());
+        let (full, short): (Vec<_>, Vec<_>) =
+            others.filter(|id| is_full(*id) || is_short(*id)).partition(|id| is_full(*id));
         let voter = full.iter().find(|id| self.cx.is_voter(**id));
         let takeover = voter.and_then(|voter| self.takeover_advice(*voter, report)).unwrap_or_default();
-        let verb = if full.len() == 1 { "is" } else { "are" };
-        let message = format!("{} {verb} out of disk space, and could not restart", self.join_names(full));
+        let states = [(full, "out of disk space, and could not restart"), (short, "short of disk space")];
+        let clauses = states.into_iter().filter(|(ids, _)| !ids.is_empty()).map(|(ids, state)| {
+            format!("{} {} {state}", self.join_names(ids.clone()), if ids.len() == 1 { "is" } else { "are" })
+        });
+        let message = clauses.reduce(|full, short| format!("{full}; {short}"))?;
         let remedy = format!("free up space there (runbook.md, Full disk){takeover}");
         Some(Finding::warning("cluster.space", message, remedy))
     }

@@ -4,11 +4,11 @@
 //! key that it holds. A node that lacks the key stays silent, so the leader also requests a signature with the listed
 //! key: getting only that one distinguishes a missing key from a lost frame.
 
-use crate::inquiries::{Progress, Question};
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Member, MemberChange, MemberKey};
 
+use crate::inquiries::{Progress, Question};
 use crate::membership::key_check::{KeyCheck, key_check_timeout_ms};
 use crate::message::Body;
 use crate::node::Node;

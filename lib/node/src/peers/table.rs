@@ -1,12 +1,12 @@
 //! The table of peers: incarnations, liveness, relays and dropped messages.
 
-use raftbank_ledger::VOTERS_MAX;
 use std::collections::BTreeMap;
 
 use raftbank_api::consensus::Standing;
 use raftbank_api::survivor::LogEnd;
 use raftbank_api::{RelayConnection, SOFTWARE_BYTES_MAX, printable};
 use raftbank_consensus::NodeId;
+use raftbank_ledger::VOTERS_MAX;
 
 use crate::context::Context;
 use crate::fencing::state::PromiseCheck;
@@ -30,6 +30,8 @@ pub(crate) struct Peer {
     pub unheard: Vec<NodeId>,
     /// Whether it lacks disk space, as of its last beacon or answer to a probe.
     pub is_out_of_space: bool,
+    /// Whether its disk will soon be full, or is.
+    pub is_short_of_space: bool,
     /// Its wall clock as of its last message.
     pub wall_ms: u64,
     /// Its program as of its last beacon.
@@ -63,6 +65,7 @@ impl Peer {
         self.log_end = beacon.log_end;
         self.unheard = beacon.unheard.iter().take(VOTERS_MAX).copied().map(NodeId).collect();
         self.is_out_of_space = beacon.is_out_of_space;
+        self.is_short_of_space = beacon.is_short_of_space;
         self.software = Some(printable(&beacon.software, SOFTWARE_BYTES_MAX));
         self.level_max = Some(beacon.level_max);
     }

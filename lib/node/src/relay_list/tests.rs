@@ -82,8 +82,11 @@ fn only_relays_that_all_voters_can_rely_on_count() {
     let mut known = listed(&["old:1", "a:1", "a:2", "b:1"]);
     let members = voters(3, None);
     known.list.relays[0].member = Some("n9".to_owned());
+    let mut foreign = link("b:1", 0);
+    foreign.connection.refused = Some(RelayRefusal::new(Reason::Other, ""));
     for (second, cause) in [
         (link("b:1", 0), "b:1 is down"),
+        (foreign, "b:1 refuses this node"),
         (link("b:1", 2), "b:1 does not reach n3"),
         (link("a:2", 3), "shares a machine"),
         (link("old:1", 3), "former member"),

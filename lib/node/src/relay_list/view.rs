@@ -185,7 +185,9 @@ impl<'a> View<'a> {
             let address = link.address();
             let absent = running().filter(|member| !member.is_own && !link.members.contains(&member.number));
             let absent: Vec<&str> = absent.map(|member| member.name).collect();
-            let cause = if !link.connection.connected {
+            let cause = if link.connection.refused.is_some() {
+                "refuses this node".to_owned()
+            } else if !link.connection.connected {
                 "is down".to_owned()
             } else if self.standing(address).is_retired() {
                 "is on a former member's machine".to_owned()
@@ -218,7 +220,11 @@ impl<'a> View<'a> {
         let add = format!("on a member without a relay, run with that machine's address: {set} ADDRESS");
         let remedy = if is_partly_used {
             "run bankctl doctor on the members that a relay does not reach".to_owned()
-        } else if self.links.iter().any(|link| !link.connection.connected && self.shows(link)) {
+        } else if self
+            .links
+            .iter()
+            .any(|link| !link.connection.connected && link.connection.refused.is_none() && self.shows(link))
+        {
             format!("start the relay that is down, or replace its member with bankctl cluster replace. Or, {add}")
         } else {
             add

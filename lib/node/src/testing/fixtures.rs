@@ -1,10 +1,9 @@
 //! Names, keys and settings for test clusters. Members are identified by their position, counted from 0.
 
-use raftbank_api::NodeRole;
-use raftbank_api::consensus::Standing;
 use std::collections::BTreeMap;
 
-use raftbank_api::RelayConnection;
+use raftbank_api::consensus::Standing;
+use raftbank_api::{NodeRole, RelayConnection};
 use raftbank_consensus::{NodeId, Timers};
 use raftbank_ledger::{Block, Engine, Genesis, Hash, MemberKey, NodeName};
 use raftbank_log::{MemoryDisk, Meta};
@@ -102,5 +101,6 @@ pub fn beacon(height: u64) -> Beacon {
         members: 1,
         unheard: Vec::new(),
         is_out_of_space: false,
+        is_short_of_space: false,
     }
 }

@@ -1,9 +1,9 @@
 //! Writes that also return the resulting balances.
 
-use super::cluster;
 use raftbank_api::{ExecutedReply, NodeRequest, Write, WriteOutcome};
 use raftbank_ledger::{Leg, Operation, RequestId};
 
+use super::cluster;
 use super::cluster::{Cluster, account, balance_of, credit, decode, money, open, request, transfer};
 use crate::Event;
 use crate::message::Body;

@@ -1,7 +1,8 @@
 //! Writes, reads, duplicates and partitions.
 
-use super::*;
 use raftbank_api::{AccountReply, Write};
+
+use super::*;
 
 #[test]
 fn any_node_serves_writes_and_reads() {

@@ -1,11 +1,11 @@
 //! Checkpoints: who signs what, whose signatures count, and forged signatures.
 
-use super::cluster;
 use raftbank_api::{ApiError, Consistency, FailKind, NodeQuery, NodeReply, NodeRequest, StateQuery};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Head, KeyKind, Keys, SignerKey};
 
+use super::cluster;
 use super::cluster::{Cluster, credit, decode, genesis, is_committed, open, signer};
 use crate::message::Body;
 use crate::{Event, LinkChange};

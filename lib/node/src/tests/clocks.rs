@@ -1,8 +1,9 @@
 //! Wrong and jumping wall clocks: their effect on block timestamps, and on availability.
 
+use raftbank_api::Write;
+
 use super::cluster::request;
 use super::*;
-use raftbank_api::Write;
 
 const HOUR_MS: i64 = 3_600_000;
 const YEARS_MS: i64 = 5 * 365 * 24 * HOUR_MS;

@@ -9,7 +9,7 @@ use super::*;
 use crate::testing::name;
 
 fn set_full(cluster: &mut Cluster, node: usize, is_out_of_space: bool) {
-    cluster.event(node, Event::DiskSpace { is_out_of_space });
+    cluster.event(node, Event::DiskSpace { is_out_of_space, is_short: is_out_of_space });
     cluster.run_ms(200);
 }
 
@@ -40,6 +40,19 @@ fn every_node_learns_of_a_full_disk_and_of_freed_space() {
 }
 
 #[test]
+fn other_members_warn_before_a_disk_is_full() {
+    let (mut cluster, _) = Cluster::pipelined(3);
+    let mut warnings = |is_short| {
+        cluster.event(1, Event::DiskSpace { is_out_of_space: false, is_short });
+        cluster.run_ms(1_500);
+        let warning = |at| cluster.node(at).findings().into_iter().find(|finding| finding.check == "cluster.space");
+        [0, 1, 2].map(|at| warning(at).map(|finding| finding.message.starts_with("n2 is short of disk space")))
+    };
+    assert_eq!(warnings(true), [Some(true), None, Some(true)]);
+    assert_eq!(warnings(false), [None; 3]);
+}
+
+#[test]
 fn cluster_that_still_commits_on_full_disks_is_not_called_stalled() {
     let (mut cluster, leader) = Cluster::pipelined(3);
     for node in 0..3 {
@@ -65,7 +78,7 @@ fn healthy_voter_is_not_removed_until_the_full_one_has_space() {
 #[test]
 fn probe_finds_a_full_disk_whose_beacon_was_lost() {
     let (mut cluster, leader) = Cluster::pipelined(3);
-    cluster.event((leader + 1) % 3, Event::DiskSpace { is_out_of_space: true });
+    cluster.event((leader + 1) % 3, Event::DiskSpace { is_out_of_space: true, is_short: true });
     cluster.wire.clear();
     let reply = cluster.change_members(leader, "remove", remove((leader + 2) % 3), false);
     assert_refused_for_space(&reply, "no_majority_left");

@@ -47,14 +47,14 @@ fn member_with_a_new_data_directory_reports_its_refusal_once() {
     cluster.connect(lost);
     cluster.run_ms(60_000);
     assert_eq!(cluster.node(lost).state().tip().height, 0, "it has received no block");
-    assert!(cluster.warnings[leader].iter().any(|text| text.contains("bankctl member add")));
+    assert!(cluster.warnings[leader].iter().any(|text| text.contains("bankctl cluster add")));
     let reported = finding(&mut cluster, lost, "cluster.refused");
     let others: Vec<String> = (0..3).filter(|id| *id != lost).map(|id| format!("n{}", id + 1)).collect();
     let expected =
         format!("{} refuse this node: it restarted with a different data directory (for 5", others.join(" and "));
     assert!(reported.message.starts_with(&expected), "{reported:?}");
     assert!(reported.level == Level::Problem);
-    assert!(reported.remedy.is_some_and(|remedy| remedy.contains("bankctl member add")));
+    assert!(reported.remedy.is_some_and(|remedy| remedy.contains("bankctl cluster add")));
     assert_eq!(logged(&cluster, lost, "cluster.refused"), 1, "{:?}", cluster.warnings[lost]);
     // The nodes that refuse it name it.
     assert!(finding(&mut cluster, leader, "cluster.refuses").message.contains(&format!("refuses n{}", lost + 1)));

@@ -1,11 +1,11 @@
 //! Refunds of the remainder, which the leader reduces to what is left when it executes them.
 
-use super::cluster;
 use raftbank_api::{
     AccountReply, Consistency, LeaderRequest, NodeReply, NodeRequest, StateQuery, Write, WriteOutcome, Written,
 };
 use raftbank_ledger::{Leg, Operation, Original, Step, Transaction};
 
+use super::cluster;
 use super::cluster::{Cluster, account, balance_of, credit, is_committed, money, open, request, transfer};
 
 /// `alice` has paid `bob` 100 as `paid`. Returns the leader.

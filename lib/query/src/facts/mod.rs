@@ -5,12 +5,10 @@
 
 mod gather;
 
-use raftbank_api::FactsReply;
-use raftbank_ledger::DecodeError;
 use std::collections::{BTreeMap, HashMap};
 
-use raftbank_api::{ApiError, FailKind};
-use raftbank_ledger::{Account, Asset, Assets, Entry, Original, Pending, RequestId, Returned};
+use raftbank_api::{ApiError, FactsReply, FailKind};
+use raftbank_ledger::{Account, Asset, Assets, DecodeError, Entry, Original, Pending, RequestId, Returned};
 
 pub(crate) use self::gather::Finder;
 use crate::wire::invalid;

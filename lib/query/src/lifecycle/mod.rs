@@ -4,10 +4,9 @@ mod refund_list;
 mod refundable;
 mod related;
 
-use raftbank_api::PaymentScope;
 use std::collections::BTreeSet;
 
-use raftbank_api::{NodeReply, Patterns, PaymentQuery, PaymentReply};
+use raftbank_api::{NodeReply, Patterns, PaymentQuery, PaymentReply, PaymentScope};
 use raftbank_ledger::RequestId;
 
 use self::refund_list::RefundList;

@@ -3,10 +3,10 @@
 //! A posting's refunded amount is what it paid minus what can still be refunded of it. So the refunds of a draw show on
 //! its last source first, and a refund by a hold's id shows on the hold's oldest captures.
 
-use raftbank_api::Posting;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
+use raftbank_api::Posting;
 use raftbank_ledger::{Account, Original, RefundBalance, RequestId};
 
 use crate::{Error, Moved, Source, refund_balances};

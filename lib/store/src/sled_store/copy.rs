@@ -1,20 +1,18 @@
 //! Opens a copy of a stopped node's data directory, so that the original is not modified.
 
-use super::{
-    layout::{DirState, Layout, file_type},
-    open,
-    reader::SledReader,
-    writer::{Limits, SledStore},
-};
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
 use raftbank_log::{Opened, StoreError};
 use raftbank_os::file::{scratch_dir, scratch_id, scratch_prefix};
-use std::{
-    fs::{self, File, Permissions},
-    io::{self, ErrorKind},
-    os::unix::fs::PermissionsExt,
-    path::Path,
-};
 use tempfile::TempDir;
+
+use super::layout::{DirState, Layout, file_type};
+use super::open;
+use super::reader::SledReader;
+use super::writer::{Limits, SledStore};
 
 /// An open copy of a data directory, which is removed on drop.
 pub struct DataDirCopy {

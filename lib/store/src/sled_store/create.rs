@@ -3,33 +3,26 @@
 //! The marker file `creating` is written first and removed last. Nothing has been acknowledged while it exists, so
 //! another attempt starts over.
 
-use super::layout::{DirState, Layout};
-use crate::{
-    crashsafe, meta, record, rows,
-    sled_db::SledDb,
-    watermark::{Watermark, WatermarkFile},
-};
+use std::fs;
+use std::io::ErrorKind;
+use std::path::Path;
+
 use raftbank_consensus::{Entry, HardState, Record, Term};
 use raftbank_ledger::{Block, Hash};
-use raftbank_log::{Meta, StoreError, format_for, summary::Incarnations};
-use std::{
-    fs,
-    io::{self, ErrorKind},
-    path::Path,
-};
+use raftbank_log::summary::Incarnations;
+use raftbank_log::{Meta, StoreError, format_for};
 
-pub(super) fn create(
-    dir: &Path,
-    meta: &Meta,
-    genesis: &Block,
-    set_owner: &dyn Fn(&Path) -> io::Result<()>,
-) -> Result<(), StoreError> {
+use super::layout::{DirState, Layout};
+use crate::sled_db::SledDb;
+use crate::watermark::{Watermark, WatermarkFile};
+use crate::{crashsafe, meta, record, rows};
+
+pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
     let level = meta.check_genesis(dir, genesis)?;
     begin(&layout)?;
     let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
     fill::<StoreError>(&layout, meta, format_for(level), 0, [Ok(record)].into_iter(), meta.cluster_id)?;
-    set_owner(dir).map_err(|error| StoreError::io("changing the owner of", dir, error))?;
     finish(&layout)
 }
 

@@ -13,16 +13,16 @@
 //! - `unverified`: marks an adopted history until a full verification has passed.
 //! - `creating`: marks an unfinished directory, which is treated as missing.
 //! - `sled.previous/`, `scratch/`: temporary files of a start, a seal or a verification.
-//! - `.staging/`, `.refound-*/`: temporary files of the offline tools.
-//! - `before-refounding/`: the files from before `--refound`, if they cannot be kept beside the directory.
+//! - `.staging/`: a new data directory in the making, and the record of that job.
+//! - `before-refounding/`, `old-TIME/`: the files that were replaced, if they cannot be kept beside the directory.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use raftbank_log::{Expected, Meta, StoreError};
 
 use crate::meta;
-use raftbank_log::{Expected, Meta, StoreError};
-use std::{
-    fs,
-    io::ErrorKind,
-    path::{Path, PathBuf},
-};
 
 /// The paths of one data directory.
 #[derive(Clone, Debug)]

@@ -41,7 +41,6 @@ pub use view::{DataDirView, ViewFiles};
 pub use writer::{Limits, SledStore};
 
 use std::fs::File;
-use std::io;
 use std::path::Path;
 
 use raftbank_ledger::{Block, MemberNumber};
@@ -59,21 +58,7 @@ impl SledStore {
     /// `AlreadyThere` if `dir` is not empty, `Mismatch` if `meta` and `genesis` name different clusters, `Corrupt` if
     /// `genesis` does not execute, `Io`.
     pub fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
-        create::create(dir, meta, genesis, &|_| Ok(()))
-    }
-
-    /// Like [`create`](SledStore::create), but `set_owner` receives the directory before it counts as complete. An
-    /// interrupted run therefore never leaves a ledger with the wrong owner.
-    ///
-    /// # Errors
-    /// As `create`.
-    pub fn create_owned(
-        dir: &Path,
-        meta: &Meta,
-        genesis: &Block,
-        set_owner: &dyn Fn(&Path) -> io::Result<()>,
-    ) -> Result<(), StoreError> {
-        create::create(dir, meta, genesis, set_owner)
+        create::create(dir, meta, genesis)
     }
 
     /// Like [`create`](SledStore::create), but with a donor's blocks. Returns `None`, and creates nothing, if the donor's

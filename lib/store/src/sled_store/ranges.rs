@@ -116,7 +116,7 @@ impl Range {
             return StoreError::corrupt(format!("{what}, and the index cannot replace it"));
         }
         let advice = "`raftbankd --repair` rewrites it from the index. Only if that fails, re-add this node with `bankctl \
-                      member add` or restore a backup";
+                      cluster add` or restore a backup";
         StoreError::Corrupt { what, advice: advice.to_owned() }
     }
 

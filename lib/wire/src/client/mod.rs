@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply, SOFTWARE_BYTES_MAX, printable};
 use raftbank_codec::{decode, encode};
 use thiserror::Error;
 use tokio::io::{AsyncRead, BufReader};
@@ -24,7 +25,6 @@ use crate::hello::{ClientHello, HelloError, OTHER_VERSION, ServerHello, greet};
 use crate::leader_notice::NOTICE_ID;
 use crate::queue::Queue;
 use crate::split_socket;
-use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply, SOFTWARE_BYTES_MAX, printable};
 
 /// The limits of the write queue.
 const QUEUE_FRAMES_MAX: usize = 1_024;

@@ -1,11 +1,10 @@
 //! One connection of a link: the handshake, and then the relay's frames as events.
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{Reason, RelayProblem, RelayRefusal};
 use raftbank_api::{SOFTWARE_BYTES_MAX, printable};
 use tokio::io::BufReader;
 

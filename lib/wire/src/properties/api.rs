@@ -3,6 +3,10 @@
 use std::fmt::Debug;
 
 use proptest::prelude::*;
+use raftbank_api::{
+    Command, Consistency, DaemonRequest, IndexQuery, LeaderRequest, Listing, NodeQuery, NodeReply, NodeRequest, Query,
+    RelayReply, RelayRequest, StateQuery,
+};
 use raftbank_codec::hostile::{assert_one_spelling, assert_survives_damage, each_variant};
 use raftbank_codec::{decode, encode};
 use serde::Serialize;
@@ -11,10 +15,6 @@ use serde::de::DeserializeOwned;
 use crate::envelope::{self, KIND_REQUEST};
 use crate::frame::{Frame, REPLY_BYTES_MAX};
 use crate::fuzzing::{respell_reply, respell_reply_head, respell_request, respell_request_head};
-use raftbank_api::{
-    Command, Consistency, DaemonRequest, IndexQuery, LeaderRequest, Listing, NodeQuery, NodeReply, NodeRequest, Query,
-    RelayReply, RelayRequest, StateQuery,
-};
 
 /// Random bytes that usually start with a valid variant index.
 fn noise() -> impl Strategy<Value = Vec<u8>> {

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use raftbank_api::Daemon;
 use raftbank_codec::hostile::{assert_notices_damage, assert_one_spelling};
 use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::frame::{Frame, FrameError, ReadTimeouts, read_frame, read_tagged};
 use crate::fuzzing::{respell_client_hello, respell_control, respell_server_hello};
 use crate::hello::{ClientHello, ServerHello, spell};
-use raftbank_api::Daemon;
 
 const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: None, frame: Duration::from_secs(3_600) };
 

@@ -112,7 +112,7 @@ impl World {
         if let Some(process) = &mut machine.process
             && was_full != is_full
         {
-            process.driver.push(raftbank_node::Event::DiskSpace { is_out_of_space: is_full });
+            process.driver.push(raftbank_node::Event::DiskSpace { is_out_of_space: is_full, is_short: is_full });
             self.turn_soon(node);
         }
     }

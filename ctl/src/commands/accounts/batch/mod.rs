@@ -8,12 +8,11 @@ mod rerun;
 mod send;
 mod tally;
 
-use raftbank_ledger::Leg;
 use std::path::Path;
 
 use raftbank_client::request;
 use raftbank_client::words::counted;
-use raftbank_ledger::{Metadata, Money, Request};
+use raftbank_ledger::{Leg, Metadata, Money, Request};
 
 use self::preview::preview;
 use self::send::send;

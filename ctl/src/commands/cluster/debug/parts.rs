@@ -132,7 +132,7 @@ async fn versions(limit: Duration) -> BundleFile {
 fn of_files(view: &HostView) -> Vec<BundleFile> {
     let config = view.paths.config.as_deref().ok_or_else(|| "the configuration file's path is unknown".to_owned());
     let genesis = view.node.as_ref().map_err(ToString::to_string);
-    let genesis = genesis.map(|node| node.genesis.as_path());
+    let genesis = genesis.map(|file| file.node.genesis.as_path());
     let read = |path: &Path| files::table(path).map_err(|error| error.to_string());
     let data = || view.data_dir().ok_or_else(|| "node.data_dir is unknown".to_owned());
     let text = |path: &str| files::text(Path::new(path)).map_err(|error| error.to_string());

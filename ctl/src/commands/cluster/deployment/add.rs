@@ -1,6 +1,6 @@
 //! `cluster add` and `cluster replace`: change the members of a running cluster, and write the new member's bundle.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use raftbank_api::{MemberPart, StatusReply, codes};
@@ -12,12 +12,11 @@ use serde_json::json;
 
 use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin};
-use super::relays::placement::{self, Arrival};
 use super::relays::{Cluster, members};
 use super::{copy, next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::tokens::{GATEWAY_CONFIG, cluster_has_tokens, gateway_tokens};
+use crate::local::tokens::{cluster_has_tokens, gateway_tokens};
 use crate::membership::{self, Overrides, former};
 use crate::output::note;
 
@@ -95,7 +94,10 @@ pub async fn run(context: &Context, args: NewMember, purpose: Purpose) -> Result
     let name = &args.member.name;
     let path = PathBuf::from(format!("{name}.bundle"));
     let has_old_data = may_have_old_data(node, name).await?;
-    let bundle = write_bundle(node, &args, purpose, &path).await?;
+    // The file is reserved first, because a membership change cannot be undone.
+    let file = NewFile::reserve(&path)?;
+    let bundle = add(node, &args, purpose).await?;
+    file.write(&bundle.to_text())?;
 
     let path = path.display().to_string();
     let arguments = if has_old_data { format!("{path} --rebuild") } else { path.clone() };
@@ -147,32 +149,25 @@ async fn install_steps(node: &NodeClient, bundle: &Bundle, path: &str, arguments
     steps
 }
 
-/// Adds the member to the cluster, and writes its bundle to `path`.
-pub async fn write_bundle(
-    node: &NodeClient,
-    args: &NewMember,
-    purpose: Purpose,
-    path: &Path,
-) -> Result<Bundle, Failure> {
-    // The file is reserved first, because a membership change cannot be undone.
-    let file = NewFile::reserve(path)?;
+/// Adds the member to the cluster, and returns its bundle.
+pub async fn add(node: &NodeClient, args: &NewMember, purpose: Purpose) -> Result<Bundle, Failure> {
     let key = bundle::new_key();
     let addition = Addition::plan(node, args, purpose, MemberKey(key.verifier().public())).await?;
-    let is_configured = gateway_tokens(Path::new(GATEWAY_CONFIG)).is_ok_and(|gateway| gateway.uses_cluster);
+    let is_configured =
+        gateway_tokens(&crate::local::host::etc().join("httpd.toml")).is_ok_and(|gateway| gateway.uses_cluster);
     let uses_cluster_tokens = is_configured || cluster_has_tokens(node, true).await?;
     one_machine::check_arrival(node, &args.member).await?;
     members::prepare(node, &args.member.address).await?;
 
     addition.change_members().await?;
-    let (cluster, relay_advice) = addition.update_relays().await?;
+    let cluster = addition.update_relays().await?;
 
     let (member, relays) = bundled(&cluster, &args.member);
     let text = node.invite(member.name.as_str()).await?;
     let secret = Join::parse(&text).map_err(|error| Failure::internal(error.to_string()))?.secret;
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
     bundle.cluster_tokens = uses_cluster_tokens;
-    bundle.next = addition.steps_after_install(&bundle, relay_advice);
-    file.write(&bundle.to_text())?;
+    bundle.next = addition.steps_after_install(&bundle);
     Ok(bundle)
 }
 
@@ -254,29 +249,22 @@ impl<'a> Addition<'a> {
         Ok(())
     }
 
-    /// Updates the relay list. Returns the result, and the step for members that did not take it.
-    async fn update_relays(&self) -> Result<(Cluster, Option<String>), Failure> {
-        let member = &self.args.member;
-        let Placement { name, address } = member;
-        let replaces = match &self.predecessor {
-            Some(old) => Some(old.name.as_str()),
-            None => membership::member(&self.status, name).map(|namesake| namesake.id.as_str()),
-        };
-        members::enlist(self.node, Arrival { member, replaces, has_relay: false }).await.map_err(|failure| {
+    async fn update_relays(&self) -> Result<Cluster, Failure> {
+        let Placement { name, address } = &self.args.member;
+        members::update(self.node, Some(&self.args.member), None).await.map_err(|failure| {
             let flag = if self.votes { "" } else { " --learner" };
             failure.hint(format!("{name} was added, but has no bundle yet: bankctl cluster add {name}={address}{flag}"))
         })
     }
 
     /// The steps that the bundle carries to its machine, where `cluster install` prints them.
-    fn steps_after_install(&self, bundle: &Bundle, relay_advice: Option<String>) -> Vec<String> {
+    fn steps_after_install(&self, bundle: &Bundle) -> Vec<String> {
         let name = &self.args.member.name;
         let mut steps = Vec::new();
         if let Some(Predecessor { name: old, leaves_first: false }) = &self.predecessor {
             let ready = if self.votes { "as a voter" } else { "at the current height" };
             steps.push(format!("once bankctl member lists {name} {ready}: bankctl member remove {old}"));
         }
-        steps.extend(relay_advice);
         steps.push(if self.votes {
             "anyone who verifies receipts or backups needs a new keys file: bankctl keys --since OLD > NEW".to_owned()
         } else {
@@ -298,6 +286,5 @@ fn bundled(cluster: &Cluster, member: &Placement) -> (Placement, Vec<Address>) {
     let address = own.filter(|own| own.host == member.address.host).unwrap_or_else(|| member.address.clone());
     let mut relays: Vec<Address> = cluster.listed().iter().filter_map(|relay| relay.address.parse().ok()).collect();
     relays.sort_by_key(|relay| !cluster.is_up(&relay.to_string()));
-    let relays = placement::relays_for_bundle(&relays, &address);
     (Placement { name: member.name.clone(), address }, relays)
 }

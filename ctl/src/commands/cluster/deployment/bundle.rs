@@ -76,6 +76,9 @@ pub struct Bundle {
     /// Whether its gateway uses the cluster's tokens. Left out if not, so that earlier bundles keep their checksum.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cluster_tokens: bool,
+    /// The ledger was restored to an earlier point, so clients must stay out until the operator has reconciled it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_gateway_off: bool,
     /// In base64, so that no editor or mail client changes it.
     origin: String,
 }
@@ -111,6 +114,7 @@ impl Bundle {
             secret: secret.trim_end().to_owned(),
             joins: matches!(origin, Origin::Join(_)),
             cluster_tokens: matches!(origin, Origin::Genesis(_)),
+            keeps_gateway_off: false,
             origin: STANDARD.encode(text),
         }
     }
@@ -132,18 +136,18 @@ impl Bundle {
 
     /// The members when it was written; none if this version cannot read them.
     pub fn member_names(&self) -> Vec<String> {
-        let Some((members, _)) = self.cluster() else { return Vec::new() };
+        let Some((members, ..)) = self.cluster() else { return Vec::new() };
         members.iter().map(|(_, member)| member.name.to_string()).collect()
     }
 
-    /// The members, and the hash of block 0.
-    fn cluster(&self) -> Option<(Members, Hash)> {
+    /// The members, the hash of block 0, and the join file.
+    pub fn cluster(&self) -> Option<(Members, Hash, Option<Join>)> {
         let text = self.origin_text()?;
         if self.joins {
-            return Join::parse(&text).ok().map(|join| (join.members, join.genesis.hash()));
+            return Join::parse(&text).ok().map(|join| (join.members.clone(), join.genesis.hash(), Some(join)));
         }
         let genesis: Genesis = toml::from_str(&text).ok()?;
-        Some((Members::founders(&genesis.members), genesis.block().ok()?.hash()))
+        Some((Members::founders(&genesis.members), genesis.block().ok()?.hash(), None))
     }
 
     /// The time of expiry, in RFC 3339.
@@ -181,7 +185,7 @@ impl Bundle {
         let text = normalize(bytes, BYTES_MAX).unwrap_or_default();
         if text.starts_with("raftbank join ") {
             return Err(Failure::usage("bad_bundle", "this is a join file, not a bundle")
-                .hint("use it with raftbankd --init --join FILE, or get a bundle with bankctl cluster add"));
+                .hint("get a bundle with bankctl cluster add, or see membership.md, Without a bundle"));
         }
         let damaged = || {
             Failure::usage("bad_bundle", "this is not a bundle, or it was truncated or edited")
@@ -237,7 +241,7 @@ impl Bundle {
     pub fn inquiry(&self) -> Result<Inquiry, Failure> {
         let inquiry = || {
             let signer = SignerKey::parse(&format!("{}\n", self.key)).ok()?;
-            let (members, block_hash) = self.cluster()?;
+            let (members, block_hash, _) = self.cluster()?;
             let public = MemberKey(signer.verifier().public());
             let (number, _) = members.iter().find(|(_, member)| member.name == self.node && member.key == public)?;
             Some(Inquiry {

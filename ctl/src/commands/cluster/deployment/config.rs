@@ -4,15 +4,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use raftbank_api::relay_list::SEEDS_EXTENSION;
+use raftbank_os::write::{Owner, replace_private};
 use toml_edit::{Array, DocumentMut, TableLike, Value};
 
 use super::address::Address;
 use super::bundle::unwritable;
 use crate::failure::Failure;
 use crate::files;
-use crate::local::files::{FileError, text};
+use crate::local::files::{FileError, NodeFile, parse_node, text};
 
-pub const ETC: &str = "/etc/raftbank";
 const SEEDS_HEADER: &str = "# Written by bankctl: the relay.addresses that the cluster's relay list supersedes.\n";
 
 /// A configuration file, or the package's sample if it is missing.
@@ -46,6 +46,11 @@ impl ConfigFile {
         Ok(Self { path, document, seeds: None })
     }
 
+    /// What a node makes of this file, with these overrides of its unit.
+    pub fn settings(&self, environment: &[(String, String)]) -> Result<NodeFile, Failure> {
+        parse_node(&self.path, &self.document.to_string(), environment).map_err(|error| invalid(error.to_string()))
+    }
+
     pub fn get(&self, section: &str, key: &str) -> Option<&str> {
         self.document.get(section)?.get(key)?.as_str()
     }
@@ -67,10 +72,8 @@ impl ConfigFile {
             Err(FileError::Missing(_)) => return Ok(None),
             read => read.map_err(|error| invalid(error.to_string()))?,
         };
-        let configured = self.document.get("relay").and_then(|relay| relay.get("addresses")?.as_array());
-        let configured =
-            configured.into_iter().flatten().filter_map(Value::as_str).chain(self.get("relay", "addresses"));
-        let pinned = configured.filter(|address| seeds.lines().all(|seed| seed.trim() != *address));
+        let configured = self.settings(&[])?.relay.addresses.into_iter();
+        let pinned = configured.filter(|address| seeds.lines().all(|seed| seed.trim() != address));
         Ok(Some(pinned.filter_map(|address| address.parse().ok()).collect()))
     }
 
@@ -95,6 +98,15 @@ impl ConfigFile {
         }
         write_if_changed(&self.path, &self.document.to_string())
     }
+}
+
+/// Writes a file that is root's until `systemd-tmpfiles` has set its owner.
+pub fn write_secret(path: &Path, content: &str) -> Result<(), Failure> {
+    // Running instances share some of these files, and could not read a new one until it has its owner.
+    if text(path).is_ok_and(|found| found == content) {
+        return Ok(());
+    }
+    replace_private(path, content.as_bytes(), Owner::Writer).map_err(|error| unwritable(path, &error))
 }
 
 fn write_if_changed(path: &Path, edited: &str) -> Result<(), Failure> {

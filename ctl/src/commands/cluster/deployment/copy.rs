@@ -1,18 +1,15 @@
-//! A join from a copy of a member's files: the commands that make the copy, and the run of `raftbankd` that adopts it.
+//! A join from a copy of a member's files: the commands that make the copy, and a first check of it.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use raftbank_client::NodeClient;
 
 use super::bundle::Bundle;
 use super::relays::machine;
-use crate::commands::cluster::restore::{flag, shell_path};
+use crate::commands::cluster::restore::shell_path;
 use crate::failure::Failure;
-use crate::local::files;
+use crate::local::host;
 use crate::local::paths::NodePaths;
-use crate::local::raftbankd;
-use crate::output::Out;
 
 /// With fewer sealed ranges, a new member executes the whole chain in about a minute.
 const LARGE_LEDGER_RANGES: u64 = 3;
@@ -21,9 +18,9 @@ const LARGE_LEDGER_RANGES: u64 = 3;
 /// command that does without a copy.
 pub async fn advice(node: &NodeClient, bundle: &Bundle, install: &str) -> Option<String> {
     // Without an answer, the plain installation still works.
-    let paths = NodePaths::of_socket(&node.socket().await, Path::new("/"));
+    let paths = NodePaths::of_socket(&node.socket().await, host::root());
     let storage = node.storage().await.ok().filter(|storage| storage.ranges >= LARGE_LEDGER_RANGES)?;
-    let data_dir = shell_path(&files::node(paths.config.as_ref()?, &paths.environment).ok()?.data_dir?);
+    let data_dir = shell_path(&paths.file().ok()?.node.data_dir);
     let host = match machine::address_towards(&bundle.address).map(|own| own.host) {
         _ if bundle.shares_machine() => String::new(),
         Some(host) if host.contains(':') => format!("'[{host}]':"),
@@ -53,10 +50,4 @@ pub fn check_layout(copy: &Path) -> Result<(), Failure> {
         "if the member has no ranges/ yet, the ledger is small enough to go without --from".to_owned(),
     ];
     Err(Failure { next, ..Failure::usage("bad_copy", format!("cannot use the copy in {}: {why}", copy.display())) })
-}
-
-/// Runs `raftbankd --init --join` without a time limit, and lets it show its progress.
-pub fn join(out: Out, mut init: Command, copy: Option<&Path>) -> Result<(), Failure> {
-    init.args(copy.map(|copy| flag("--from", copy))).stdin(Stdio::null()).stdout(Stdio::null());
-    raftbankd::wait(out, init, "not_initialised").1
 }

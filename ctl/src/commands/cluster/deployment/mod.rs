@@ -6,6 +6,7 @@ mod bundle;
 pub mod config;
 pub mod copy;
 mod install;
+mod job;
 mod new;
 mod one_machine;
 mod recover;
@@ -14,9 +15,8 @@ mod systemd;
 
 use clap::{Args, Subcommand};
 
-pub use self::install::unfinished as unfinished_installation;
 pub use self::relays::STOP_RELAY;
-pub use self::relays::members::before_removal;
+pub use self::relays::members::follow_removal;
 use crate::context::Context;
 use crate::failure::Failure;
 
@@ -24,7 +24,7 @@ use crate::failure::Failure;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 A bundle holds what one machine needs to become a member, including its private key. It can be installed once, within a \
-few days.
+few days. `new`, `add` and `recover` write bundles, and `install` sets up a machine from one.
 
 Examples:
   bankctl cluster new bank n1=10.0.0.11 n2=10.0.0.12 n3=10.0.0.13 --asset EUR
@@ -49,7 +49,7 @@ enum Action {
     Replace(add::ReplaceArgs),
     /// Set the cluster's relays
     Relays(relays::RelaysArgs),
-    /// Start a new cluster from this member or a backup, after the quorum is lost for good
+    /// Start a new cluster from this member or a backup, after a lost quorum or a grave mistake
     Recover(recover::RecoverArgs),
 }
 

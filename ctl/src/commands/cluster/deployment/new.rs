@@ -18,7 +18,6 @@ use serde_json::json;
 
 use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin, unwritable};
-use super::relays::placement;
 use super::{next_steps, one_machine};
 use crate::caveats;
 use crate::failure::Failure;
@@ -30,7 +29,7 @@ const NAME_BYTES_MAX: usize = 128;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Run it once, on any machine. An address is an IP address or a host name, optionally with the relay's port (default \
-7400). The first members also run the relays. If all addresses are loopback, the members share one machine and one \
+7400). Every member also runs a relay. If all addresses are loopback, the members share one machine and one \
 relay.
 
 Examples:
@@ -102,13 +101,7 @@ fn print_result(out: Out, args: &NewArgs, definition: &Definition, keys_path: &P
     });
     out.result(object, || {
         let rows = bundles.iter().map(|bundle| {
-            let relay = if !bundle.runs_relay() {
-                "no"
-            } else if args.is_one_machine() {
-                "shared"
-            } else {
-                "yes"
-            };
+            let relay = if args.is_one_machine() { "shared" } else { "yes" };
             let file = args.bundle_path(bundle).display().to_string();
             [bundle.node.to_string(), bundle.address.host.clone(), relay.to_owned(), file]
         });
@@ -132,23 +125,8 @@ fn remaining_steps(args: &NewArgs, relays: &[Address], keys_path: &Path) -> Vec<
             "delete the originals, which hold private keys and must never be installed twice: rm {dir}/*.bundle"
         ));
     }
-    // A restore gives the cluster a new id, which this keys file does not match.
-    let keys = keys_path.display();
-    next.push(format!("keep {keys}: it verifies receipts and backups, unless you install with --restore"));
+    next.push(format!("keep {}: it verifies receipts and backups", keys_path.display()));
     next
-}
-
-/// The bundle that configures a machine for a restore. The ledger comes from the backup, so its genesis is not used.
-pub fn restore_bundle(member: Placement, lifetime: Lifetime) -> Result<Bundle, Failure> {
-    let args = NewArgs {
-        dir: "restored".into(),
-        members: vec![member],
-        assets: Vec::new(),
-        time_zone: None,
-        engine: Engine::Raft,
-        lifetime,
-    };
-    Ok(define(&args)?.bundles.remove(0))
 }
 
 /// A cluster that exists only in memory.
@@ -168,7 +146,7 @@ fn define(args: &NewArgs) -> Result<Definition, Failure> {
     let cluster_id = genesis.block().map_err(|error| invalid(&error.to_string()))?.hash();
     let public_keys = voter_keys(&cluster_id, genesis.members.iter().map(|(name, key)| (name, &key.0)))?;
 
-    let relay_count = if args.is_one_machine() { 1 } else { placement::wanted_relay_count(args.members.len()) };
+    let relay_count = if args.is_one_machine() { 1 } else { args.members.len() };
     let relay_hosts = args.members.iter().take(relay_count);
     let relays: Vec<Address> = relay_hosts.map(|member| member.address.clone()).collect();
     let secret = Secret::new(rand::random()).to_text();
@@ -177,14 +155,7 @@ fn define(args: &NewArgs) -> Result<Definition, Failure> {
         // Whichever bundle is installed first sets up the shared relay.
         let address = if args.is_one_machine() { &relays[0] } else { &member.address };
         let member = &Placement { name: member.name.clone(), address: address.clone() };
-        Bundle::new(
-            member,
-            key,
-            &placement::relays_for_bundle(&relays, &member.address),
-            &secret,
-            &origin,
-            args.lifetime,
-        )
+        Bundle::new(member, key, &relays, &secret, &origin, args.lifetime)
     };
     let bundles: Vec<Bundle> = args.members.iter().zip(&keys).map(bundle).collect();
     Ok(Definition { cluster_id, public_keys, relays, bundles })
@@ -239,9 +210,7 @@ fn warnings(args: &NewArgs) -> Vec<String> {
         warnings.push(format!("{} is a loopback address, which no other machine can reach", member.address.host));
     }
     if args.assets.is_empty() {
-        let warning = "without --asset, a new ledger permanently counts whole units and has no currencies. A restored \
-            ledger keeps the assets of its backup";
-        warnings.push(warning.to_owned());
+        warnings.push("without --asset, the ledger permanently counts whole units and has no currencies".to_owned());
     }
     warnings
 }

@@ -1,14 +1,14 @@
 //! The rules of a cluster on one machine. It has a single relay, on a loopback address, which belongs to no member.
 
-use std::path::Path;
-
 use raftbank_client::NodeClient;
 use raftbank_ledger::NodeName;
 
 use super::address::Placement;
+use super::bundle::Bundle;
 use super::relays::Cluster;
 use super::relays::placement::is_one_machine;
 use crate::failure::Failure;
+use crate::local::host;
 use crate::local::paths::NodePaths;
 
 /// An instance of such a name would take the directory of the relay or the gateway, or the key or the socket of
@@ -22,7 +22,7 @@ pub async fn check_arrival(node: &NodeClient, member: &Placement) -> Result<(), 
         return check_name(name);
     }
     // The node of `raftbankd.service` can move its relay instead.
-    let is_instance = NodePaths::of_socket(&node.socket().await, Path::new("/")).instance.is_some();
+    let is_instance = NodePaths::of_socket(&node.socket().await, host::root()).instance.is_some();
     if !is_instance || !is_one_machine(Cluster::read(node).await?.listed()) {
         return Ok(());
     }
@@ -30,6 +30,28 @@ pub async fn check_arrival(node: &NodeClient, member: &Placement) -> Result<(), 
     Err(Failure::usage("bad_relay", message).hint(format!(
         "add it here as {name}=127.0.0.1, or move the ledger to several machines from a backup (backup.md, Restore)"
     )))
+}
+
+/// Fails unless these bundles can be installed by one command.
+pub fn check_together(bundles: &[Bundle]) -> Result<(), Failure> {
+    let refuse = |message: String| Failure::usage("bad_argument", message);
+    for (index, bundle) in bundles.iter().enumerate().skip(1) {
+        let first = &bundles[0];
+        let both = format!("the bundles of {} and {}", first.node, bundle.node);
+        if bundle.secret != first.secret {
+            return Err(refuse(format!("{both} belong to different clusters")));
+        }
+        if bundles[..index].iter().any(|other| other.node == bundle.node) {
+            return Err(refuse(format!("a bundle of {} is given twice", bundle.node)));
+        }
+        if !first.shares_machine() || !bundle.shares_machine() {
+            return Err(refuse(format!("{both} are for different machines")).hint(
+                "install each on its own machine. For a cluster on one machine, give bankctl cluster new the address \
+                 127.0.0.1 for every member",
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Fails unless an instance of `raftbankd@.service` can have this name.

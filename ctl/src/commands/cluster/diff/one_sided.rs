@@ -1,13 +1,12 @@
 //! Lists the requests that took effect on only one side of a fork.
 
-use raftbank_ledger::Request;
 use std::collections::BTreeSet;
 use std::io;
 
 use raftbank_api::settings::REVOKED_PREFIX;
 use raftbank_client::when;
 use raftbank_client::words::counted;
-use raftbank_ledger::{Books, Entry, Operation, Outcome, RequestId};
+use raftbank_ledger::{Books, Entry, Operation, Outcome, Request, RequestId};
 use raftbank_proofs::entry_json;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Checks the cluster from the node's side: its own findings, its cluster id, and the members' versions.
 
-use raftbank_api::relay_problem::RelayProblem;
 use std::collections::BTreeMap;
 
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis, codes};
 use raftbank_client::availability::{Availability, Verdict};
 

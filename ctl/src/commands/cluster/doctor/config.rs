@@ -1,14 +1,16 @@
 //! Checks the configuration files and the genesis file, and whether an installation or a recovery was interrupted.
 
+use std::fs::File;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use raftbank_api::Finding;
+use raftbank_member::data_dir::{JOIN, has_block_0};
+use raftbank_member::job::Job;
 
 use super::view::HostView;
 use crate::local::command::{self, ProcessOutput};
-use crate::local::files::{FileError, GenesisFile};
-use crate::local::recovery::unfinished_recovery;
-use crate::local::restore;
+use crate::local::files::{FileError, GenesisFile, NodeFile};
 
 /// The limit on a daemon's output.
 const REPORT_BYTES_MAX: usize = 16 << 10;
@@ -19,10 +21,10 @@ pub async fn check(view: &HostView) -> (Vec<Finding>, Option<String>) {
     let ((node, cluster_id), relay) = tokio::join!(node(view), relay(view));
     let mut findings = Vec::from_iter(node);
     if let (Ok(file), Some(Ok(genesis))) = (&view.node, &view.genesis)
-        && !file.ignores_genesis_file()
+        && !has_block_0(&file.node.data_dir)
     {
-        findings.push(salt(genesis, &file.genesis));
-        findings.push(member(genesis, file.id.as_deref().unwrap_or_default()));
+        findings.push(salt(genesis, &file.node.genesis));
+        findings.push(member(genesis, file.node.id.as_str()));
     }
     findings.extend(relay);
     (findings, cluster_id)
@@ -42,28 +44,34 @@ async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
         );
     };
     let command = view.paths.check_command();
-    match &view.node {
-        Ok(_) => {}
-        Err(file_error @ FileError::Invalid { .. }) => {
+    let file = match &view.node {
+        Ok(file) => file,
+        Err(file_error @ FileError::Invalid(_)) => {
             return (Some(Finding::problem(check, file_error.to_string(), command)), None);
         }
         Err(file_error) => return (Some(Finding::note(check, file_error.to_string())), None),
-    }
-    match validated(check, "raftbankd", path, &view.paths.environment, view, &command).await {
+    };
+    match validated(check, "raftbankd", path, Some("--output=json"), &view.paths.environment, view, &command).await {
         Ok(report) => {
-            let node = value(&report, "node").unwrap_or_default();
-            // The report's label for the cluster's name is "bank".
-            let name = value(&report, "bank").unwrap_or_default();
-            let finding = Finding::ok(check, format!("{} is valid: {node} in cluster {name:?}", path.display()));
-            (Some(finding), value(&report, "cluster id").map(str::to_owned))
+            let report: serde_json::Value = serde_json::from_str(&report).unwrap_or_default();
+            let member = format!("{} (number {}) in cluster {}", file.node.id, report["number"], report["name"]);
+            let finding = Finding::ok(check, format!("{} is valid: {member}", path.display()));
+            (Some(finding), report["cluster_id"].as_str().map(str::to_owned))
         }
-        // The genesis file alone may be hidden from this user.
-        Err(finding) if !view.caller.root && finding.message.contains("Permission denied") => (
+        Err(finding) if names_hidden_file(file) => (
             Some(Finding::note(check, format!("this user cannot read all of the configuration: {}", finding.message))),
             None,
         ),
         Err(finding) => (Some(finding), None),
     }
+}
+
+/// Whether this user may not read one of the files that the configuration names.
+fn names_hidden_file(NodeFile { node, relay, .. }: &NodeFile) -> bool {
+    let is_hidden = |path: &Path| File::open(path).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
+    [&node.genesis, &node.key, &relay.secret, &node.data_dir.join(JOIN)]
+        .iter()
+        .any(|path| path.is_file() == path.exists() && is_hidden(path))
 }
 
 /// Returns `None` if there is no local relay and none was specified.
@@ -76,11 +84,11 @@ async fn relay(view: &HostView) -> Option<Finding> {
     let path = &view.relay_config;
     let command = format!("raftbank-relayd --config {} --check-config", path.display());
     Some(match &view.relay {
-        Ok(_) => match validated(check, "raftbank-relayd", path, &[], view, &command).await {
+        Ok(_) => match validated(check, "raftbank-relayd", path, None, &[], view, &command).await {
             Ok(_) => Finding::ok(check, format!("{} is valid", path.display())),
             Err(finding) => finding,
         },
-        Err(file_error @ FileError::Invalid { .. }) => Finding::problem(check, file_error.to_string(), command),
+        Err(file_error @ FileError::Invalid(_)) => Finding::problem(check, file_error.to_string(), command),
         Err(file_error) => Finding::note(check, file_error.to_string()),
     })
 }
@@ -90,11 +98,13 @@ async fn validated(
     check: &'static str,
     program: &str,
     config: &Path,
+    option: Option<&str>,
     environment: &[(String, String)],
     view: &HostView,
     command: &str,
 ) -> Result<String, Finding> {
-    let arguments = [Path::new("--config"), config, Path::new("--check-config")];
+    let arguments =
+        [Path::new("--config"), config, Path::new("--check-config")].into_iter().chain(option.map(Path::new));
     let ran = match command::find_own(program) {
         Some(path) => command::run(&path, arguments, environment, view.limit, REPORT_BYTES_MAX).await,
         None => Err(format!("{program} not found")),
@@ -109,30 +119,10 @@ async fn validated(
     }
 }
 
-/// Reports a `cluster install` or `recover` that was interrupted, and may have left the gateway or the backups off.
+/// Reports an installation, a recovery or a restore that was interrupted, and may have left the gateway or the backups off.
 pub fn installation(view: &HostView) -> Vec<Finding> {
-    let Some(etc) = view.paths.config.as_deref().and_then(Path::parent) else { return Vec::new() };
-    if let Some(remedy) = unfinished_recovery(etc) {
-        let message = "bankctl cluster recover has not finished on this machine";
-        return vec![Finding::problem("config.install", message, remedy)];
-    }
-    let Some(record) = crate::commands::cluster::deployment::unfinished_installation(etc) else { return Vec::new() };
-    let remedy = match view.data_dir().and_then(|dir| restore::unfinished(etc, dir)) {
-        Some(why) => why.next.join("; "),
-        None => {
-            let mut mark_as_done = format!("echo installed > {}", record.display());
-            // An interrupted `install --restore` has saved its command line, which would keep it marked as unfinished.
-            let saved_command = restore::command_file(etc);
-            if saved_command.exists() {
-                mark_as_done = format!("rm {}; {mark_as_done}", saved_command.display());
-            }
-            format!(
-                "run it again with the same bundle and options. If you completed the set-up by hand instead: \
-                 {mark_as_done}"
-            )
-        }
-    };
-    vec![Finding::problem("config.install", "bankctl cluster install has not finished on this machine", remedy)]
+    let found = view.data_dir().and_then(|dir| Some((Job::read(dir).ok()??, dir)));
+    Vec::from_iter(found.map(|(job, dir)| Finding::problem("config.install", job.problem(), job.remedy(dir))))
 }
 
 fn salt(genesis: &GenesisFile, path: &Path) -> Finding {
@@ -162,22 +152,4 @@ fn member(genesis: &GenesisFile, id: &str) -> Finding {
         message,
         "set node.id to one of them, or add the node with bankctl cluster add (membership.md, Add a member)",
     )
-}
-
-/// Returns the value of a report line such as `cluster id    0123…`.
-fn value<'a>(report: &'a str, name: &str) -> Option<&'a str> {
-    report.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(' ')?.trim()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::value;
-
-    #[test]
-    fn parses_report_lines() {
-        let report = "bank          test\ncluster id    0a1b\nnode          n1 (member 1 of 3)\n";
-        assert_eq!(value(report, "cluster id"), Some("0a1b"));
-        assert_eq!(value(report, "node"), Some("n1 (member 1 of 3)"));
-        assert_eq!(value(report, "clu"), None);
-    }
 }

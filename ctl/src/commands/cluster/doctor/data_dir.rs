@@ -47,7 +47,7 @@ pub fn check(view: &HostView) -> Vec<Finding> {
     }
     findings.extend(view.node_findings("data."));
     findings.extend(view.node_findings("storage."));
-    findings.extend(view.node.as_ref().ok().and_then(|node| key(&node.key)));
+    findings.extend(view.node.as_ref().ok().and_then(|file| key(&file.node.key)));
     socket(&view.paths.socket, "socket.node", &mut findings);
     socket(&view.relay_socket, "socket.relay", &mut findings);
     findings

@@ -36,7 +36,7 @@ use crate::context::Context;
 use crate::dev_advice;
 use crate::failure::Failure;
 use crate::local::diagnosis::CHECK_DISK;
-use crate::local::{in_time, restore};
+use crate::local::in_time;
 use crate::output::{self, Out};
 
 /// The share of the timeout for the daemons' responses, and again for each check, so that both fit.
@@ -90,7 +90,7 @@ pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
     disk.extend(syncs);
     let mut cluster = cluster::check(&view, cluster_id.as_deref());
     // The remedies for missing configuration and data would start an empty ledger.
-    if view.why.as_ref().is_some_and(|why| why.code == restore::UNFINISHED) {
+    if view.why.as_ref().is_some_and(|why| why.code == crate::local::diagnosis::UNFINISHED) {
         return [cluster, installation, disk, clock].concat();
     }
     // The remedies for a clone's relay and units would make a second ledger with production's identity.

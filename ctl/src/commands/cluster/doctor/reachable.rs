@@ -23,7 +23,7 @@ pub async fn check(view: &HostView) -> Vec<Finding> {
     let in_use = view.diagnosed().map_or(&[][..], |diagnosis| &diagnosis.relays);
     // A stored relay list replaces the addresses in the configuration.
     let configured = match &view.node {
-        Ok(node) if view.relay_list.is_none() => node.relays.as_slice(),
+        Ok(file) if view.relay_list.is_none() => file.relay.addresses.as_slice(),
         _ => &[],
     };
     let others = configured.iter().filter(|address| in_use.iter().all(|relay| relay.address != **address));

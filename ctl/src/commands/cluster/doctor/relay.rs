@@ -64,7 +64,7 @@ fn outdated(view: &HostView) -> Option<Finding> {
     let in_use = &view.diagnosed()?.relays;
     let listed = || list.relays.iter().map(|relay| relay.address.as_str());
     let is_known = |address: &str| listed().chain(in_use.iter().map(|relay| &*relay.address)).any(|one| one == address);
-    let configured = view.node.as_ref().ok()?.relays.iter().map(String::as_str);
+    let configured = view.node.as_ref().ok()?.relay.addresses.iter().map(String::as_str);
     let unused =
         Some(configured.filter(|address| !is_known(address)).collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let message = format!("relay.addresses has {}, which this node does not use", unused.join(" and "));

@@ -14,16 +14,15 @@ use raftbank_api::{
 
 use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, relay, scrub};
 use crate::local::diagnosis::Absence;
-use crate::local::files::{GenesisFile, NodeFile};
+use crate::local::files::GenesisFile;
 use crate::local::paths::NodePaths;
-use crate::local::users::CurrentUser;
 use crate::output::{Format, Out, maintenance};
 
 fn view(dir: &Path) -> HostView {
-    let node = NodeFile { data_dir: Some(dir.join("data")), key: dir.join("key"), ..NodeFile::default() };
+    let text = format!("node = {{ id = 'n1', data_dir = {:?}, key = {:?} }}", dir.join("data"), dir.join("key"));
+    let node = crate::local::files::parse_node("n1.toml".as_ref(), &text, &[]).expect("valid");
     HostView {
         limit: Duration::from_secs(60),
-        caller: CurrentUser::now(),
         paths: NodePaths { socket: dir.join("n1.sock"), ..NodePaths::default() },
         node: Ok(node),
         genesis: None,

@@ -9,10 +9,10 @@ use super::services;
 use super::view::HostView;
 use crate::local::diagnosis::CHECK_DISK;
 use crate::local::files::NodeFile;
-use crate::local::in_time;
 use crate::local::paths::{NodePaths, instances};
 use crate::local::tokens::GATEWAY_CONFIG;
 use crate::local::unit::{self, Unit, UnitStatus};
+use crate::local::{host, in_time};
 
 /// The relay's unit.
 const RELAY: &str = "raftbank-relayd.service";
@@ -31,7 +31,7 @@ pub async fn check(view: &Arc<HostView>) -> Vec<Finding> {
     );
     let mut findings: Vec<Finding> = judge("unit.node", &node, &view.paths.rejoin_advice()).into_iter().collect();
     if let (UnitStatus::Unit(unit), Ok(file)) = (&node, &view.node) {
-        findings.extend(writable(unit, file, &view.paths.socket));
+        findings.extend(writable(unit, file));
     }
     findings.extend(siblings.iter().filter_map(judge_sibling));
     for status in [&node, &relay, &gateway].into_iter().chain(&siblings) {
@@ -51,7 +51,7 @@ pub async fn check(view: &Arc<HostView>) -> Vec<Finding> {
 
 /// The machine's other instances. The file checks report a disk that does not list them in time.
 async fn siblings(view: &HostView) -> Vec<UnitStatus> {
-    let root = Path::new("/");
+    let root = host::root();
     let list =
         || instances(root).iter().filter_map(|socket| NodePaths::of_socket(socket, root).unit).collect::<Vec<_>>();
     let names = in_time(view.limit / 4, list).await.unwrap_or_default();
@@ -71,7 +71,7 @@ fn judge_sibling(status: &UnitStatus) -> Option<Finding> {
     let finding =
         judge("unit.node", status, "").filter(|found| matches!(found.level, Level::Warning | Level::Problem))?;
     let instance = name.strip_prefix("raftbankd@")?.strip_suffix(".service")?;
-    let socket = NodePaths::instance_socket(instance, Path::new("/"));
+    let socket = NodePaths::instance_socket(instance, host::root());
     let remedy =
         format!("bankctl --socket {} doctor. If it was removed: systemctl disable --now {name}", socket.display());
     Some(Finding::warning("unit.node", finding.message, remedy))
@@ -119,10 +119,9 @@ fn failed_backup(status: &UnitStatus) -> Option<Finding> {
 }
 
 /// A strict unit sees all other paths as read-only, which looks like a failed disk.
-fn writable(unit: &Unit, file: &NodeFile, socket: &Path) -> Vec<Finding> {
-    let socket = file.socket.as_deref().unwrap_or(socket).parent();
+fn writable(unit: &Unit, NodeFile { node, log, .. }: &NodeFile) -> Vec<Finding> {
     let paths =
-        [("node.data_dir", file.data_dir.as_deref()), ("log.dir", file.log_dir.as_deref()), ("node.socket", socket)];
+        [("node.data_dir", Some(&*node.data_dir)), ("log.dir", Some(&*log.dir)), ("node.socket", node.socket.parent())];
     let outside = |(key, path): (&str, Option<&Path>)| {
         let path = path.filter(|path| path.is_absolute() && !unit.may_write(path))?;
         let dir = path.display();
@@ -175,7 +174,7 @@ mod tests {
     use raftbank_api::Level;
 
     use super::{failed_backup, judge, writable};
-    use crate::local::files::NodeFile;
+
     use crate::local::unit::{Unit, UnitStatus};
 
     #[test]
@@ -229,16 +228,13 @@ mod tests {
             writable: Some(vec!["/var/lib/raftbank".into()]),
             ..Unit::default()
         };
-        let file = NodeFile {
-            data_dir: Some("/var/lib/raftbank/n1".into()),
-            log_dir: Some("/srv/log".into()),
-            socket: Some("/run/raftbankd.sock".into()),
-            ..NodeFile::default()
-        };
-        let found = writable(&unit, &file, "/x".as_ref());
+        let text = "log.dir = '/srv/log'
+node = { id = 'n1', data_dir = '/var/lib/raftbank/n1', socket = '/run/node.sock' }";
+        let file = crate::local::files::parse_node("n1.toml".as_ref(), text, &[]).expect("valid");
+        let found = writable(&unit, &file);
         let keys: Vec<&str> = found.iter().filter_map(|finding| finding.message.split(':').next()).collect();
         assert_eq!(keys, ["log.dir", "node.socket"], "{found:?}");
         assert!(found[0].remedy.as_deref().is_some_and(|remedy| remedy.contains("ReadWritePaths=/srv/log")));
-        assert_eq!(writable(&Unit { writable: None, ..unit }, &file, "/x".as_ref()), []);
+        assert_eq!(writable(&Unit { writable: None, ..unit }, &file), []);
     }
 }

@@ -13,9 +13,8 @@ use super::blinding::Blinded;
 use crate::context::Context;
 use crate::local::diagnosis::{self, Absence};
 use crate::local::files::{self, FileError, GenesisFile, NodeFile};
-use crate::local::in_time;
 use crate::local::paths::NodePaths;
-use crate::local::users::CurrentUser;
+use crate::local::{host, in_time};
 use crate::survey::{self, Survey};
 
 /// The packaged configuration of the relay.
@@ -37,7 +36,6 @@ pub struct ConfigArgs {
 pub struct HostView {
     /// The timeout of each check.
     pub limit: Duration,
-    pub caller: CurrentUser,
     pub paths: NodePaths,
     /// The node's configuration.
     pub node: Result<NodeFile, FileError>,
@@ -99,7 +97,7 @@ impl HostView {
         } else {
             let left = total.saturating_sub(begun.elapsed());
             let paths = args.config.as_ref().map(|_| view.paths.clone());
-            view.why = Some(diagnosis::diagnose_at(&view.paths.socket, paths, Path::new("/"), left).await);
+            view.why = Some(diagnosis::diagnose_at(&view.paths.socket, paths, host::root(), left).await);
         }
         view.limit = total;
         view.without_samples()
@@ -107,13 +105,13 @@ impl HostView {
 
     /// Reads the files, without querying a daemon.
     fn read(args: &ConfigArgs, socket: &Path, relay_socket: &Path) -> Self {
-        let root = Path::new("/");
+        let root = host::root();
         let paths = match &args.config {
             Some(config) => NodePaths::of_config(config, root),
             None => NodePaths::of_socket(socket, root),
         };
         let node = paths.file();
-        let genesis = node.as_ref().ok().map(|node| files::genesis(&node.genesis));
+        let genesis = node.as_ref().ok().map(|file| files::genesis(&file.node.genesis));
         let relay_config = args.relay_config.clone().unwrap_or_else(|| config_of_relay(relay_socket));
         let relay = files::socket_of_relay(&relay_config);
         let relay_socket = match &relay {
@@ -121,13 +119,7 @@ impl HostView {
             _ => relay_socket.to_owned(),
         };
         let relay = relay.map(|_| ());
-        Self {
-            caller: CurrentUser::now(),
-            node,
-            genesis,
-            relay,
-            ..Self::new(args, paths, relay_config, relay_socket, "")
-        }
+        Self { node, genesis, relay, ..Self::new(args, paths, relay_config, relay_socket, "") }
     }
 
     /// The fallback for a hung disk.
@@ -139,10 +131,9 @@ impl HostView {
 
     /// Creates an empty view, with `why` as the error for each file.
     fn new(args: &ConfigArgs, paths: NodePaths, relay_config: PathBuf, relay_socket: PathBuf, why: &str) -> Self {
-        let file_error = |path: &Path| FileError::Invalid { path: path.to_owned(), what: why.to_owned() };
+        let file_error = |path: &Path| FileError::Invalid(format!("{}: {why}", path.display()));
         Self {
             limit: Duration::ZERO,
-            caller: CurrentUser::unnamed(),
             node: Err(file_error(paths.config.as_deref().unwrap_or(&paths.socket))),
             genesis: None,
             diagnosis: Err(String::new()),
@@ -176,7 +167,7 @@ impl HostView {
 
     /// Returns the data directory, if the configuration names one.
     pub fn data_dir(&self) -> Option<&Path> {
-        self.node.as_ref().ok()?.data_dir.as_deref()
+        Some(&self.node.as_ref().ok()?.node.data_dir)
     }
 
     /// Returns the node's diagnosis, if it responded.

@@ -8,7 +8,7 @@ use raftbank_ledger::{MemberChange, MemberKey, NodeName};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::deployment::before_removal;
+use super::deployment::follow_removal;
 use super::status::add_health;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -24,15 +24,13 @@ const UPDATE_KEYS: &str =
 /// `member`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Get a member's key by running `raftbankd --key` on its machine. The join file tells a new member how to reach the \
-cluster; it contains the relay secret, so keep it private. Run membership changes as root or as the node's user.
+To add a machine, use `bankctl cluster add`. `add` and `replace` with a key are for a member that generates its own key \
+(membership.md, Without a bundle). Run membership changes as root or as the node's user.
 
 Examples:
   bankctl member
-  (umask 077; bankctl member add n4 KEY > n4.join)      # then on n4: raftbankd --init --join FILE
   bankctl member remove n2
-  bankctl member replace n2 standby                     # a learner takes over
-  (umask 077; bankctl member replace n2 n4 KEY > n4.join)")]
+  bankctl member replace n2 standby                     # a learner takes over")]
 pub struct MemberArgs {
     #[command(subcommand)]
     action: Option<MemberAction>,
@@ -43,7 +41,7 @@ pub struct MemberArgs {
 enum MemberAction {
     /// List members with their numbers, roles and keys
     List,
-    /// Add a member, or re-add one that lost its disk, and print its join file
+    /// Add a member by its key, and print its join file; `cluster add` needs no key
     Add {
         #[command(flatten)]
         new: NamedKey,
@@ -140,8 +138,8 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
 async fn remove_member(context: &Context, name: &NodeName, overrides: Overrides) -> Result<(), Failure> {
     let node = &context.node;
     confirm_choice(&known_seats(node).await?, name, overrides)?;
-    let relay_advice = before_removal(node, name.as_str(), false).await?;
-    let was_member = remove(node, name, None, overrides.force).await?;
+    let (was_member, relay_advice) =
+        follow_removal(node, name.as_str(), remove(node, name, None, overrides.force)).await?;
     if was_member {
         done(context, &format!("{name} was removed; stop it on its machine"));
     } else {

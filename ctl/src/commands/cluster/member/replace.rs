@@ -7,7 +7,7 @@ use raftbank_client::{NodeClient, request_id};
 use raftbank_ledger::{MemberKey, NodeName, RequestId};
 
 use super::{UPDATE_KEYS, done, invite};
-use crate::commands::cluster::deployment::before_removal;
+use crate::commands::cluster::deployment::follow_removal;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::membership::{
@@ -239,8 +239,8 @@ impl Job<'_> {
         }
         let standby = if self.is_takeover(status) { self.successor(status) } else { None };
         let marker = standby.map(|standby| self.marker(None, standby.number)).transpose()?;
-        self.relay_advice = before_removal(self.node(), old.as_str(), standby.is_some()).await?;
-        remove(self.node(), old, marker, self.force).await?;
+        let removal = remove(self.node(), old, marker, self.force);
+        self.relay_advice = follow_removal(self.node(), old.as_str(), removal).await?.1;
         if !is_last && standby.is_none() {
             note(&removed_first(status, old));
         }

@@ -2,7 +2,6 @@
 
 mod watch;
 
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -19,7 +18,7 @@ use serde_json::{Value, json};
 use crate::context::Context;
 use crate::dev_advice;
 use crate::failure::Failure;
-use crate::local::diagnosis;
+use crate::local::{diagnosis, host};
 use crate::output::describe::bytes;
 use crate::output::fit::{Window, wrapped};
 use crate::output::maintenance::{last_backup, last_scrub};
@@ -165,7 +164,7 @@ async fn take_survey(context: &Context) -> Result<Survey, Failure> {
     let survey = match Survey::take(&asked, context.timeout).await {
         Err(error) if error.code == codes::UNREACHABLE => {
             let left = context.timeout.saturating_sub(started.elapsed()).max(DIAGNOSIS_TIMEOUT_MIN);
-            let absence = diagnosis::diagnose(&asked[0], Path::new("/"), left).await;
+            let absence = diagnosis::diagnose(&asked[0], host::root(), left).await;
             let message = format!("no response from a node at {}: {}", asked[0].display(), absence.message);
             return Err(Failure { next: absence.next, ..Failure::new(error.kind, absence.code, message) });
         }

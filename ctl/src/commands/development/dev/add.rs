@@ -1,7 +1,7 @@
 //! `bankctl dev add`: adds a node to a running development cluster.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use raftbank_api::MemberPart;
@@ -14,6 +14,7 @@ use super::process;
 use crate::commands::cluster::deployment::copy;
 use crate::failure::Failure;
 use crate::local::command::binary;
+use crate::local::raftbankd;
 use crate::membership;
 use crate::output::{Out, note};
 
@@ -97,7 +98,8 @@ async fn create_data_dir(daemon: &Path, layout: &Layout, client: &NodeClient, ne
         Some((from, out)) => {
             let mut init = Command::new(daemon);
             init.arg("--config").arg(layout.config(node)).args(arguments);
-            copy::join(out, init, Some(from))
+            init.arg("--from").arg(from).arg("--json-failure").stdin(Stdio::null());
+            raftbankd::wait(out, init, "not_initialised").1
         }
     };
     let _ = std::fs::remove_file(file); // the data directory has a copy

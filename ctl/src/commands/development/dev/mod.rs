@@ -26,6 +26,8 @@ use std::time::Duration;
 use raftbank_client::words::counted;
 use tokio::time::sleep;
 
+use crate::local::host;
+
 pub use self::args::DevAction;
 pub use self::cluster::Cluster;
 pub use self::layout::RELAY;
@@ -122,7 +124,7 @@ async fn announce_when_ready(cluster: &Cluster, socket_flag: &str, has_own_token
 
 /// The flag that points `bankctl` at this cluster, with a space after it. It is empty if `bankctl` finds the cluster.
 fn socket_flag(layout: &layout::Layout) -> String {
-    let found = sockets::nodes(Path::new("/"), Path::new(""));
+    let found = sockets::nodes(host::root(), Path::new(""));
     if found[0].parent() == Some(&layout.dir) { String::new() } else { format!("--socket {} ", quoted(&layout.dir)) }
 }
 

@@ -1,7 +1,7 @@
 //! Keeps the processes of a development cluster running, as systemd would.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -17,6 +17,7 @@ use super::gateway::Gateway;
 use super::layout::{HTTP, Layout};
 use super::process::{spawn, terminate};
 use crate::failure::Failure;
+use crate::local::host;
 use crate::local::paths::NodePaths;
 use crate::output::note;
 
@@ -182,7 +183,7 @@ impl Supervisor {
                 return;
             }
             if !*desired.borrow() {
-                let start = NodePaths::of_socket(&self.shared.layout.socket(&name), Path::new("/")).start_command();
+                let start = NodePaths::of_socket(&self.shared.layout.socket(&name), host::root()).start_command();
                 note(&format!("{name} was killed and stays down; to start it: {start}"));
                 continue;
             }

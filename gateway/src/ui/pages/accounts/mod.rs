@@ -5,16 +5,15 @@ mod freeze;
 mod open;
 mod statement;
 
-use raftbank_client::Consistency;
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::AccountPage;
 use raftbank_client::api::AccountQuery;
 use raftbank_client::ledger::Totals;
+use raftbank_client::{AccountPage, Consistency};
 use serde::Deserialize;
 
 use crate::app::App;

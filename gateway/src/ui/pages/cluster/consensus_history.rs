@@ -2,11 +2,10 @@
 //!
 //! It begins when the Cluster page is opened, and misses whatever comes and goes between two polls.
 
-use raftbank_client::api::StatusReply;
-use raftbank_client::api::consensus::ConsensusView;
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_client::api::consensus::LogRecord;
+use raftbank_client::api::StatusReply;
+use raftbank_client::api::consensus::{ConsensusView, LogRecord};
 
 const ELECTIONS_MAX: usize = 5;
 

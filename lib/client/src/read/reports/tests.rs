@@ -1,14 +1,12 @@
 //! Postings follow the blocks, refusals included, and add up to the balances.
 
-use raftbank_api::Posting;
-use raftbank_ledger::RelatedHold;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use raftbank_api::FailKind;
+use raftbank_api::{FailKind, Posting};
 use raftbank_ledger::{
     Account, Amount, Asset, Block, Engine, Genesis, GenesisAccount, Leg, MemberKey, Money, NodeName, Operation,
-    Original, Outcome, Pending, Request, RequestId, State, accounts_named,
+    Original, Outcome, Pending, RelatedHold, Request, RequestId, State, accounts_named,
 };
 use raftbank_query::{add_up, post};
 

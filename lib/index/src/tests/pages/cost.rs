@@ -1,7 +1,8 @@
 //! What a page reads, however busy its account is.
 
-use super::*;
 use raftbank_api::{IndexQuery, PaymentQuery};
+
+use super::*;
 
 /// `chain` is a [`busy_chain`].
 fn check_cost_of_short_reads(chain: &IndexedChain) {

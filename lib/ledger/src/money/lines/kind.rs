@@ -1,10 +1,11 @@
 //! The kinds of step, and what a request says about its steps before it is executed.
 
+use serde::{Deserialize, Serialize};
+
 use crate::counts;
 use crate::money::holds::PendingStatus;
 use crate::money::request::{Operation, Step};
 use crate::names::{Account, RequestId};
-use serde::{Deserialize, Serialize};
 
 /// What a step does, whether it is a single verb or part of a transaction. Reports send its number and the
 /// movement tree hashes it, so a new kind goes last.

@@ -1,9 +1,10 @@
 //! Metadata: key-value pairs that an application attaches to a request. They are hashed with it, and never affect its
 //! outcome.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8, utf8};
 

@@ -1,8 +1,9 @@
 //! A follower reports a committed change even if the leader's response never arrives.
 
+use raftbank_api::{LeaderRequest, Write};
+
 use super::*;
 use crate::message::Body;
-use raftbank_api::{LeaderRequest, Write};
 
 /// Sends a request, and delivers everything that follows from it except for the leader's responses.
 fn send_losing_responses(cluster: &mut Cluster, at: usize, request: NodeRequest) -> u64 {

@@ -1,9 +1,10 @@
 //! The previous voters' signatures: the check before a change, their collection, and what waits for them.
 
-use super::*;
-use crate::testing::{TICK_MS, linked};
 use raftbank_api::relay_problem::{Reason, RelayProblem, RelayRefusal};
 use raftbank_api::{LeaderRequest, Write};
+
+use super::*;
+use crate::testing::{TICK_MS, linked};
 
 /// Submits a change without letting time pass, and returns its token.
 fn submit(cluster: &mut Cluster, at: usize, change: MemberChange, force: bool) -> u64 {

@@ -2,67 +2,53 @@
 //!
 //! Every check comes before the first change, and every change can be repeated, so a killed run can be run again.
 
-mod data_dir;
-mod instances;
+mod gateway;
 mod network;
 mod plan;
 mod rebuild;
-mod record;
 mod report;
-mod restore;
 #[cfg(test)]
 mod tests;
-mod units;
 
+use std::ffi::OsString;
 use std::fs::{self, File};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 use raftbank_api::codes;
-use raftbank_backup::Staged;
-use raftbank_client::NodeClient;
+use raftbank_backup::Backup;
+use raftbank_member::job::{Job, Made, Source, Stage, Task, TaskKind};
 use raftbank_os::time;
-use raftbank_wire::inquiry::Inquiry;
-use rustix::fs::{FlockOperation, flock};
-use serde_json::Value;
-use tokio::time::{Instant, sleep};
 
+use self::gateway::GatewayArgs;
 use self::plan::Plan;
-pub use self::rebuild::{check_outside, lack_of_space};
-use self::record::Record;
-pub use self::record::{Stage, unfinished};
-pub use self::restore::Restore;
+use self::rebuild::Leftovers;
 use super::bundle::Bundle;
-use super::config::ETC;
-use super::copy;
-use super::relays::{member_list, members};
-use super::systemd::{self, GATEWAY, RELAY};
-use crate::commands::cluster::restore::Source;
+use super::relays::member_list;
+use super::systemd::{self, BACKUP_TIMER, GATEWAY, NODE, RELAY};
+use super::{copy, job, one_machine};
+use crate::commands::cluster::restore::{RestoreOptions, flag, shell_path};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
-use crate::local::restore::command_file;
+use crate::local::diagnosis::UNFINISHED;
+use crate::local::host;
 use crate::output::{Out, note};
-
-/// How long another installation may take to end.
-const LOCK_WAIT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, Args)]
 #[command(mut_arg("to", |to| to.requires("restore")), mut_arg("keys", |keys| keys.requires("restore")))]
 #[command(after_help = "\
-Run it as root, after installing the package. It enables the node, a relay if this machine has one, the gateway on \
-loopback and scheduled backups, and then deletes the bundle. If it is interrupted, run it again. --to and \
---keys need --restore. --from and --rebuild need either --restore or a bundle from `cluster add`.
+Run it as root, after installing the package. It enables the node, its relay, the gateway and scheduled backups, and \
+then deletes the bundle. If it is interrupted, run it again. --from and --rebuild need a bundle from `cluster add` or \
+`cluster recover`.
 
 Examples:
   bankctl cluster install n1.bundle
+  bankctl cluster install n1.bundle --listen 10.0.0.11:8645 --certificate cert.pem --tls-key key.pem
   bankctl cluster install bank/*.bundle            # a cluster on one machine
   ssh root@10.0.0.11 bankctl cluster install - < bank/n1.bundle
   bankctl cluster install n3.bundle --rebuild      # in place of a broken member
-  bankctl cluster install n4.bundle --from /var/lib/raftbank/copy
-  bankctl cluster install restored/n1.bundle --restore backup --keys keys.txt")]
+  bankctl cluster install n4.bundle --from /var/lib/raftbank/copy")]
 pub struct InstallArgs {
     /// This machine's bundle, or - for standard input. For a cluster on one machine, give the bundles of all its members.
     #[arg(required = true, value_name = "BUNDLE")]
@@ -71,6 +57,8 @@ pub struct InstallArgs {
     /// address must be one of this machine's own.
     #[arg(long)]
     nat: bool,
+    #[command(flatten)]
+    gateway: GatewayArgs,
     /// Replace this machine's old member: stop it, set its data aside without deleting anything, and wait until the new
     /// member has caught up. A healthy member is never replaced.
     #[arg(long)]
@@ -78,165 +66,100 @@ pub struct InstallArgs {
     /// With --rebuild: do not ask if the disk lacks the room for the new data beside the old.
     #[arg(long, requires = "rebuild")]
     yes: bool,
-    /// Take the ledger from this backup, as `bankctl restore` does. The bundle must be for a new cluster of one. The
-    /// gateway is not started.
+    /// Take the ledger from this backup, and keep the gateway off. The bundle must be for a new cluster of one.
+    /// `cluster recover --from-backup` does more for you.
     #[arg(long, value_name = "DIR")]
     restore: Option<PathBuf>,
     #[command(flatten)]
-    source: Source,
+    options: RestoreOptions,
 }
 
-/// How bundles are installed.
-struct Options<'a> {
-    nat: bool,
-    rebuild: bool,
-    yes: bool,
-    restore: Option<Restore>,
-    copy: Option<&'a Path>,
-    /// The bundle has never left this machine, so no member can have met its key.
-    is_local_bundle: bool,
-}
+impl InstallArgs {
+    fn source(&self, bundle: &Bundle) -> Source {
+        match self.restore {
+            Some(_) => Source::Backup,
+            None if bundle.joins => Source::Invitation,
+            None => Source::Genesis,
+        }
+    }
 
-/// A machine whose units are running.
-struct Started<'a> {
-    plans: Vec<Plan<'a>>,
-    units: Vec<String>,
-    /// Where `--rebuild` has put the previous data directory.
-    old_data: Option<PathBuf>,
-    /// The JSON report of a restore.
-    restored: Option<Value>,
-}
-
-/// What [`install_restored`] has done.
-#[derive(Default)]
-pub struct Restored {
-    /// The new place of the old data directory.
-    pub old_data: Option<PathBuf>,
-    /// The report of `raftbankd`, if the output is JSON.
-    pub report: Option<Value>,
+    /// The command that repeats this one from any directory.
+    fn command(&self, bundles: &[Bundle]) -> Result<String, Failure> {
+        let mut command = "bankctl cluster install".to_owned();
+        for (path, bundle) in self.bundles.iter().zip(bundles) {
+            let is_file = path.is_file() && !files::is_stdin(path);
+            command += &if is_file { format!(" {}", shell_path(path)) } else { format!(" {}.bundle", bundle.node) };
+        }
+        command
+            .extend([(self.nat, " --nat"), (self.rebuild, " --rebuild")].map(|(is, flag)| if is { flag } else { "" }));
+        command.extend(self.restore.iter().map(|dir| format!(" --restore {}", shell_path(dir))));
+        Ok(command + &self.options.for_shell()? + &self.gateway.for_shell())
+    }
 }
 
 pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     let bundles: Vec<Bundle> = args.bundles.iter().map(|path| read(path)).collect::<Result<_, _>>()?;
-    instances::check_together(&bundles)?;
-    let inquiries: Vec<Inquiry> = bundles.iter().map(Bundle::inquiry).collect::<Result<_, _>>()?;
-    let records: Vec<Record> = inquiries.iter().map(|inquiry| Record::new(Path::new(ETC), inquiry)).collect();
-    for (bundle, record) in bundles.iter().zip(&records) {
-        check_time(bundle, record)?;
-    }
-    let first = &bundles[0];
-    let restore = args.restore.as_deref().map(|dir| Restore::for_install(first, dir, args)).transpose()?;
+    one_machine::check_together(&bundles)?;
     check_options(args, &bundles)?;
     let mut relay_sockets = Vec::new();
     for bundle in &bundles {
+        // Once its data directory is made, the installation must be finished. A restore may outlast its bundle too.
+        let job = Plan::new(host::root(), bundle, None).and_then(|plan| plan.job()).ok().flatten();
+        if job.is_none_or(|job| matches!(job.stage, Stage::Building) && job.source != Source::Backup) {
+            bundle.check_time(time::now())?;
+        }
         relay_sockets.push(network::relay_socket(bundle, args.nat).await?);
     }
     systemd::require_package().await?;
-    let lock = lock().await?;
-    let copy = args.source.from.as_deref();
-    let options =
-        Options { nat: args.nat, rebuild: args.rebuild, yes: args.yes, restore, copy, is_local_bundle: false };
-    let started = start(context.out, &bundles, &relay_sockets, &options, &lock).await?;
-    if args.rebuild && first.joins {
-        report::wait_until_caught_up(&started.plans[0]).await?;
+    let lock = job::lock().await?;
+    let plans = bundles.iter().zip(relay_sockets).map(|(bundle, relay)| Plan::new(host::root(), bundle, relay));
+    let plans: Vec<Plan<'_>> = plans.collect::<Result<_, _>>()?;
+    args.gateway.check().await?;
+    let has_begun = plans.iter().any(|plan| plan.job().is_ok_and(|job| job.is_some()));
+    let mut unmade = Vec::new();
+    for plan in &plans {
+        unmade.push(check(plan, args, has_begun).await?);
     }
-    let report = report::observe(&started.plans, started.units, started.old_data).await?;
-    for record in &records {
-        record.write(Stage::Installed)?;
+
+    let mut made = Made::default();
+    for (plan, leftovers) in plans.iter().zip(unmade) {
+        if let Some(leftovers) = leftovers {
+            prepare(plan, args, &bundles, leftovers).await?;
+        }
+        if let Some(job) = plan.job()? {
+            made = initialize(context.out, plan, args, &job, &lock)?;
+        }
     }
-    for path in &args.bundles {
-        delete(path);
+    let (units, repairs) = start(&plans, args, made.recovery.is_some()).await?;
+    if args.rebuild && bundles[0].joins {
+        report::wait_until_caught_up(&plans[0]).await?;
     }
-    report.print(context.out, started.restored);
+    let status = report::wait_until_settled(&plans).await?;
+    plans.iter().try_for_each(|plan| plan.node.end_job())?;
+    args.bundles.iter().for_each(|path| delete(path));
+    report::print(context.out, &plans, &status, &made, &units, repairs);
     Ok(())
 }
 
-/// Installs the bundle that `cluster recover` has made for this machine, in place of any old member. Without `restore`,
-/// it finishes an installation whose data is restored already.
-pub async fn install_restored(
-    out: Out,
-    bundle: &Bundle,
-    restore: Option<Restore>,
-    copy: Option<&Path>,
-    lock: &File,
-) -> Result<Restored, Failure> {
-    let record = Record::new(Path::new(ETC), &bundle.inquiry()?);
-    if record.stage()? == Stage::Installed {
-        return Ok(Restored::default());
-    }
-    let relay_socket = network::relay_socket(bundle, false).await?;
-    let options = Options { nat: false, rebuild: true, yes: true, restore, copy, is_local_bundle: true };
-    let started = start(out, std::slice::from_ref(bundle), &[relay_socket], &options, lock).await?;
-    record.write(Stage::Installed)?;
-    Ok(Restored { old_data: started.old_data, report: started.restored })
-}
-
-/// How far the installation of a bundle on this machine has come.
-pub fn stage(bundle: &Bundle) -> Result<Stage, Failure> {
-    Record::new(Path::new(ETC), &bundle.inquiry()?).stage()
-}
-
-/// Checks the machine, creates the data directories, and starts the units.
-async fn start<'a>(
-    out: Out,
-    bundles: &'a [Bundle],
-    relay_sockets: &[Option<SocketAddr>],
-    options: &Options<'_>,
-    lock: &File,
-) -> Result<Started<'a>, Failure> {
-    let inquiries: Vec<Inquiry> = bundles.iter().map(Bundle::inquiry).collect::<Result<_, _>>()?;
-    let records: Vec<Record> = inquiries.iter().map(|inquiry| Record::new(Path::new(ETC), inquiry)).collect();
-    let first = &bundles[0];
-    let mut old_data = None;
-    // After that stage, the data on this machine is the new member's.
-    if options.rebuild && records[0].stage()? == Stage::Unused {
-        let plan = Plan::unchecked(Path::new("/"), first, relay_sockets[0], Stage::Unused)?;
-        old_data = rebuild::clear(&plan, &inquiries[0], options).await?;
-    }
-    let mut plans = Vec::new();
-    for (index, stage) in record::stages(&records)?.into_iter().enumerate() {
-        let plan = Plan::new(Path::new("/"), &bundles[index], relay_sockets[index], stage)?;
-        check_machine(&plan, &inquiries[index], options).await?;
-        plans.push(plan);
-    }
-
-    let mut restored = None;
-    for (plan, record) in plans.iter().zip(&records) {
-        // A machine that has the cluster's secret may hold the key of a member that is still needed.
-        if plan.stage == Stage::Unused && !options.rebuild && plan.has_same_secret() == Some(true) {
-            plan.keep_old_key(&data_dir::aside_suffix())?;
-        }
-        if plan.stage < Stage::Initialized {
-            record.write(Stage::Started)?;
-            restored = initialize(out, plan, options.restore.as_ref(), options.copy, lock).await?;
-            // The node may vote only after this is durable.
-            record.write(Stage::Initialized)?;
-        }
-        plan.remove_join_file();
-    }
-    let mut units = units::start(&plans).await?;
-    if first.joins && !first.shares_machine() {
-        let node = NodeClient::new(&plans[0].node_socket, systemd::TIMEOUT);
-        let has_started_relay = members::installed(&node, first, options.nat).await?;
-        if has_started_relay {
-            units.push(RELAY.to_owned());
-        }
-    }
-    Ok(Started { plans, units, old_data, restored })
-}
-
 fn check_options(args: &InstallArgs, bundles: &[Bundle]) -> Result<(), Failure> {
-    let refuse = |message: String| Err(Failure::usage("bad_argument", message));
-    for (option, is_given) in [("--rebuild", args.rebuild), ("--from", args.source.from.is_some())] {
+    let refuse = |message: String| Failure::usage("bad_argument", message);
+    for (option, is_given) in [("--rebuild", args.rebuild), ("--from", args.options.from.is_some())] {
         if is_given && bundles.len() > 1 {
-            return refuse(format!("{option} installs one bundle at a time"));
+            return Err(refuse(format!("{option} installs one bundle at a time")));
         }
         if is_given && !bundles[0].joins && args.restore.is_none() {
-            let needs = "a bundle from bankctl cluster add, or --restore";
-            return refuse(format!("this bundle starts a new, empty ledger. {option} needs {needs}"));
+            let needs = "a bundle from bankctl cluster add or bankctl cluster recover";
+            return Err(refuse(format!("this bundle starts a new, empty ledger. {option} needs {needs}")));
         }
     }
-    args.source.from.as_deref().map_or(Ok(()), copy::check_layout)
+    if let Some(dir) = &args.restore {
+        if !bundles[0].is_sole_member() {
+            let message = "--restore needs the bundle of a new cluster with one member".to_owned();
+            return Err(refuse(message).hint("restore with: bankctl cluster recover --from-backup DIR"));
+        }
+        Backup::newest(dir)?;
+    }
+    args.options.from.as_deref().map_or(Ok(()), copy::check_layout)
 }
 
 fn read(path: &Path) -> Result<Bundle, Failure> {
@@ -248,115 +171,125 @@ fn read(path: &Path) -> Result<Bundle, Failure> {
     })
 }
 
-fn check_time(bundle: &Bundle, record: &Record) -> Result<(), Failure> {
-    let was_restoring = command_file(Path::new(ETC)).exists();
-    // A restore may outlast its bundle. It makes a new identity, so no member can have run with that bundle.
-    let expires_until = if was_restoring && bundle.is_sole_member() { Stage::Started } else { Stage::Initialized };
-    if record.stage()? < expires_until { bundle.check_time(time::now()) } else { Ok(()) }
+/// Checks the machine, and that the member has not run before. Returns `None` if its data directory is made already.
+/// `has_begun`: this repeats a command that was interrupted, perhaps after the last step for this bundle.
+async fn check(plan: &Plan<'_>, args: &InstallArgs, has_begun: bool) -> Result<Option<Leftovers>, Failure> {
+    let Plan { bundle, node, .. } = plan;
+    let source = args.source(bundle);
+    let own = plan.job()?;
+    if let Some(job) = node.job()?
+        && (job.excludes(source, node.dir()) || job.is_swapping() && own.is_none())
+    {
+        return Err(Failure::usage(UNFINISHED, job.problem()).hint(job.remedy(node.dir())));
+    }
+    match own {
+        Some(Job { stage: Stage::Building, .. }) => {}
+        Some(job) if source == Source::Backup && job.source != source => {
+            let message = format!("this bundle has already created a new ledger in {}", node.dir().display());
+            return Err(Failure::usage("other_data", message).hint(
+                "to restore instead, discard it (installation.md, Start over), and run bankctl cluster recover",
+            ));
+        }
+        Some(_) => return Ok(None),
+        None if has_begun && plan.has_key() && node.has_data() => return Ok(None),
+        None => plan.check_unused()?,
+    }
+    let leftovers = if plan.replaces(args.rebuild) {
+        rebuild::check(plan, args.yes).await?
+    } else {
+        plan.check_vacant()?;
+        if systemd::is_up(&node.unit).await || plan.retires_plain_node && systemd::is_up(NODE).await {
+            return Err(plan.occupied("a node is running on this machine".to_owned()));
+        }
+        Leftovers::Nothing
+    };
+    network::check(plan, leftovers).await?;
+    Ok(Some(leftovers))
 }
 
-/// Checks the units, the ports, and that the member has not run before.
-async fn check_machine(plan: &Plan<'_>, inquiry: &Inquiry, options: &Options<'_>) -> Result<(), Failure> {
-    let restore = options.restore.as_ref();
-    let etc = Path::new(ETC);
-    let bundle = plan.bundle;
-    let has_data = plan.has_data();
-    let runs_other_data = !has_data && systemd::is_up(&plan.unit).await;
-    let replaces_running_node = plan.plain.is_replaced_by(bundle) && systemd::is_up(systemd::NODE).await;
-    if runs_other_data || replaces_running_node {
-        return Err(plan.occupied("a node is running on this machine".to_owned()));
+/// Records the job, stops any old member, and writes the new one's files.
+async fn prepare(plan: &Plan<'_>, args: &InstallArgs, all: &[Bundle], leftovers: Leftovers) -> Result<(), Failure> {
+    let Plan { bundle, node, .. } = plan;
+    let replaces = plan.replaces(args.rebuild);
+    let task = Task { command: args.command(all)?, replaces, kind: TaskKind::Install(plan.inquiry.member.key) };
+    plan.create_state_directory()?;
+    node.record(&Job { source: args.source(bundle), stage: Stage::Building, task: Some(task) })?;
+    // A machine with the cluster's secret may hold a key that is still needed, even if its data disk is not mounted.
+    if replaces || plan.has_same_secret() == Some(true) {
+        plan.keep_old_key()?;
     }
-    if restore.is_none() && !bundle.joins {
-        restore::refuse_new_ledger(etc, &plan.data_dir)?;
+    if replaces {
+        rebuild::clear(plan, leftovers).await?;
     }
-    if has_data && let Some(restore) = restore {
-        restore.accept_earlier(plan)?;
-    }
-    network::check_port(plan.gateway_socket, GATEWAY).await?;
-    let mut relay_listener = network::check_port(plan.relay_socket, RELAY).await?;
-    // No member of a cluster on one machine outlives the record, so there is none to wait for.
-    if bundle.shares_machine() {
-        relay_listener = None;
-    }
-    if has_data {
-        return Ok(());
-    }
-    let was_restoring = command_file(etc).exists();
-    // The command is saved before the last check, which takes long enough to be interrupted.
-    if let Some(restore) = &restore {
-        restore.save_command(etc)?;
-    }
-    if options.is_local_bundle {
-        return Ok(());
-    }
-    if bundle.joins && plan.relay_socket.is_some() && systemd::is_in_use(RELAY).await {
-        refuse_foreign_relay(inquiry)?;
-    }
-    note(&format!("asking the running members whether {} has run before", bundle.node));
-    let checked = network::check_unknown(bundle, inquiry, relay_listener.as_ref()).await;
-    if checked.is_err() && !was_restoring {
-        restore::forget(etc)?;
-    }
-    checked
+    note(&format!("writing the configuration of {} to {}", bundle.node, host::etc().display()));
+    plan.write_files(args.restore.is_none())?;
+    systemd::set_owners().await
 }
 
-/// The new member would count on this machine's relay, which refuses it.
-fn refuse_foreign_relay(inquiry: &Inquiry) -> Result<(), Failure> {
-    if !member_list::is_foreign(&inquiry.cluster_id)? {
-        return Ok(());
+/// Has `raftbankd` make the data directory, or finish that.
+fn initialize(out: Out, plan: &Plan<'_>, args: &InstallArgs, job: &Job, lock: &File) -> Result<Made, Failure> {
+    note(&format!("creating {}", plan.node.dir().display()));
+    let mut options: Vec<OsString> = Vec::new();
+    match (&job.stage, &args.restore) {
+        (Stage::Building, Some(backup)) => options = args.options.flags(backup)?,
+        (Stage::Building, None) => {
+            options.push("--init".into());
+            options.extend(plan.bundle.joins.then(|| flag("--join", &plan.origin_file())));
+            options.extend(args.options.from.iter().map(|copy| flag("--from", copy)));
+        }
+        _ => {}
     }
-    Err(Failure::usage("relay_refuses", "this machine's relay serves another cluster than the bundle's").hint(
-        "if that is the cluster from before a recovery, add --rebuild, which resets the relay. Otherwise the bundle is \
-         outdated",
-    ))
+    let code = if job.source == Source::Backup { "not_restored" } else { "not_initialised" };
+    let made = plan.node.run_job(out, &options, lock, code);
+    let made =
+        made.map_err(|failure| failure.then("nothing was started. Fix the cause, and run this command again"))?;
+    if made.recovery.is_some() && !out.is_json() {
+        out.tell(&made.text);
+    }
+    Ok(made)
 }
 
-/// Writes the member's files and creates its data directory. Returns the JSON report of a restore.
-async fn initialize(
-    out: Out,
-    plan: &Plan<'_>,
-    restore: Option<&Restore>,
-    copy: Option<&Path>,
-    lock: &File,
-) -> Result<Option<Value>, Failure> {
-    let has_data = plan.has_data();
-    note(&format!("writing the configuration of {} to {ETC}", plan.bundle.node));
-    plan.write_files()?;
-    if restore.is_none() && !has_data {
-        plan.write_origin()?;
+/// Enables and starts this machine's units. Returns them, and the steps for those that have failed. After a restore, the
+/// operator lets clients in, because their retries would repeat dropped payments.
+async fn start<'a>(
+    plans: &'a [Plan<'_>],
+    args: &InstallArgs,
+    is_restored: bool,
+) -> Result<(Vec<&'a str>, Vec<String>), Failure> {
+    let mut units = Vec::new();
+    for plan in plans.iter().filter(|plan| plan.retires_plain_node) {
+        plan.retire_plain_node().await?;
     }
-    systemd::set_owners().await?;
-    let mut restored = None;
-    if !has_data {
-        note(&format!("creating {}", plan.data_dir.display()));
-        match restore {
-            Some(restore) => restored = restore.run(out, plan)?,
-            // Only root can clear away what an interrupted run with a copy has left.
-            None if copy.is_some() || plan.bundle.joins && Staged::find(&plan.data_dir).is_some() => {
-                units::join_as_root(out, plan, copy)?;
-            }
-            None => units::init(plan, lock).await?,
+    let keeps_gateway_off = is_restored || plans[0].bundle.keeps_gateway_off;
+    if keeps_gateway_off {
+        systemd::disable(&[GATEWAY]).await?;
+    }
+    // A relay or gateway that has outlived this machine's previous node may have outdated settings.
+    if plans.iter().any(|plan| plan.bundle.runs_relay()) {
+        member_list::reset_if_retired().await?;
+        systemd::enable("restart", &[RELAY]).await?;
+        units.push(RELAY);
+    }
+    // Together, because each waits for a leader.
+    let nodes: Vec<&str> = plans.iter().map(|plan| plan.node.unit.as_str()).collect();
+    systemd::enable("start", &nodes).await?;
+    units.extend(nodes);
+    args.gateway.configure(host::root(), plans[0].bundle).await?;
+    // Such a machine is set up already, and what is off there stays off.
+    if plans.iter().all(|plan| plan.bundle.joins && plan.bundle.shares_machine()) {
+        return Ok((
+            units,
+            Vec::from_iter(systemd::tolerate(systemd::control(&["try-restart", GATEWAY]).await, GATEWAY)),
+        ));
+    }
+    let mut repairs = Vec::new();
+    for (verb, unit) in [("restart", GATEWAY), ("start", BACKUP_TIMER)].into_iter().skip(keeps_gateway_off.into()) {
+        match systemd::tolerate(systemd::enable(verb, &[unit]).await, unit) {
+            Some(repair) => repairs.push(repair),
+            None => units.push(unit),
         }
     }
-    restore::forget(Path::new(ETC))?;
-    Ok(restored)
-}
-
-/// Excludes other installations and recoveries on this machine.
-pub async fn lock() -> Result<File, Failure> {
-    let dir = File::open(ETC).map_err(|error| files::unreadable(Path::new(ETC), &error))?;
-    let deadline = Instant::now() + LOCK_WAIT;
-    let is_taken = || flock(&dir, FlockOperation::NonBlockingLockExclusive).is_err();
-    if is_taken() {
-        note("waiting for another bankctl cluster install or recover on this machine");
-    }
-    while is_taken() {
-        if Instant::now() >= deadline {
-            return Err(Failure::usage("busy", "another bankctl cluster install or recover is running here"));
-        }
-        sleep(Duration::from_millis(50)).await;
-    }
-    Ok(dir)
+    Ok((units, repairs))
 }
 
 /// Deletes the bundle, and the link to it if it was given by one.

@@ -1,17 +1,19 @@
 //! The checks that need the network: this machine's address, its ports, and whether the member has run before.
 
-use raftbank_api::relay_problem::RelayRefusal;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
 use raftbank_api::printable;
-use raftbank_api::relay_problem::RelayProblem;
-use raftbank_wire::inquiry::{Inquiry, Verdict};
+use raftbank_api::relay_problem::{RelayProblem, RelayRefusal};
+use raftbank_wire::inquiry::Verdict;
 
+use super::plan::Plan;
+use super::rebuild::Leftovers;
 use crate::commands::cluster::deployment::address::Address;
 use crate::commands::cluster::deployment::bundle::Bundle;
-use crate::commands::cluster::deployment::systemd;
+use crate::commands::cluster::deployment::relays::member_list;
+use crate::commands::cluster::deployment::systemd::{self, RELAY};
 use crate::failure::Failure;
 use crate::output::note;
 
@@ -46,22 +48,45 @@ pub async fn check_port(socket: Option<SocketAddr>, unit: &str) -> Result<Option
     }
 }
 
-/// Fails if a running member has met this one. `own_relay` is the port of this machine's relay, while that is down.
-pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option<&TcpListener>) -> Result<(), Failure> {
-    let answers = ask_relays(bundle, inquiry, own_relay.is_some()).await?;
-    if answers.is_answered {
-        for (relay, _) in answers.foreign {
-            note(&format!(
-                "warning: the relay at {relay} still serves another cluster. Install that machine's bundle with --rebuild"
-            ));
-        }
-        return Ok(());
+/// Checks the relay's port, and fails if a running member has met the new one.
+pub async fn check(plan: &Plan<'_>, leftovers: Leftovers) -> Result<(), Failure> {
+    let Plan { bundle, inquiry, .. } = plan;
+    // No member of a cluster on one machine outlives that machine's own record, so there is none to wait for.
+    let own_relay = check_port(plan.relay_socket, RELAY).await?.filter(|_| !bundle.shares_machine());
+    // The new member would count on this machine's relay, which refuses it.
+    let counts_on_relay = bundle.joins && bundle.runs_relay() && leftovers == Leftovers::Nothing;
+    if counts_on_relay && systemd::is_in_use(RELAY).await && member_list::is_foreign(&inquiry.cluster_id)? {
+        return Err(Failure::usage("relay_refuses", "this machine's relay serves another cluster than the bundle's").hint(
+            "if that is the cluster from before a recovery, add --rebuild, which resets the relay. Otherwise the bundle \
+             is outdated",
+        ));
     }
-    if let Some((relay, why)) = answers.foreign.first() {
-        return Err(refusal(bundle, relay, why));
+    note(&format!("asking the running members whether {} has run before", bundle.node));
+    let skips_own = own_relay.is_some() || leftovers != Leftovers::Nothing;
+    let relays = bundle.relays.iter().filter(|relay| !skips_own || **relay != bundle.address);
+    let mut is_answered = false;
+    let mut foreign = Vec::new();
+    let mut unreachable = Vec::new();
+    for (verdict, relay) in inquiry.ask_all(relays.cloned()).await {
+        match verdict {
+            Verdict::Unknown => is_answered = true,
+            Verdict::KnownBy(name) => return Err(already_known(bundle, &name)),
+            // After a recovery, a machine's relay serves the old cluster until that machine is rebuilt too.
+            Verdict::Refused(why) if bundle.joins && is_foreign(&why) => foreign.push((relay, why)),
+            Verdict::Refused(why) => return Err(refusal(bundle, &relay, &why)),
+            Verdict::Unreachable(why) => unreachable.push(format!("{relay} ({why})")),
+        }
+    }
+    for (relay, why) in foreign {
+        if !is_answered {
+            return Err(refusal(bundle, &relay, &why));
+        }
+        note(&format!(
+            "warning: the relay at {relay} still serves another cluster. Install that machine's bundle with --rebuild"
+        ));
     }
     // The relays' machines may be lost, while a member without a relay is still running and trying to reach them.
-    if let Some(listener) = own_relay {
+    if let Some(listener) = own_relay.filter(|_| !is_answered) {
         let listener = to_async(listener).map_err(|error| Failure::internal(error.to_string()))?;
         match inquiry.listen(listener, RECONNECT_WAIT).await {
             Verdict::KnownBy(name) => return Err(already_known(bundle, &name)),
@@ -70,45 +95,12 @@ pub async fn check_unknown(bundle: &Bundle, inquiry: &Inquiry, own_relay: Option
         }
     }
     // A cluster that is joined was running when the bundle was written, so one of its relays should have answered.
-    if bundle.joins && !answers.unreachable.is_empty() {
-        return Err(no_relay(bundle, &answers.unreachable));
-    }
-    Ok(())
+    if bundle.joins && !is_answered && !unreachable.is_empty() { Err(no_relay(bundle, &unreachable)) } else { Ok(()) }
 }
 
-/// The relays' answers, if none of them rules out the installation by itself.
-#[derive(Default)]
-struct Answers<'a> {
-    /// At least one relay has said that no running member knows the new one.
-    is_answered: bool,
-    /// The relays that serve another cluster, with their refusals.
-    foreign: Vec<(&'a Address, RelayRefusal)>,
-    /// The relays that could not be reached, each as `ADDRESS (REASON)`.
-    unreachable: Vec<String>,
-}
-
-/// Asks the bundle's relays in turn. Fails at the first one that knows the member or refuses it for good.
-async fn ask_relays<'a>(bundle: &'a Bundle, inquiry: &Inquiry, is_own_down: bool) -> Result<Answers<'a>, Failure> {
-    let mut answers = Answers::default();
-    for relay in &bundle.relays {
-        if is_own_down && *relay == bundle.address {
-            continue;
-        }
-        match inquiry.ask(&relay.to_string()).await {
-            Verdict::Unknown => answers.is_answered = true,
-            Verdict::KnownBy(name) => return Err(already_known(bundle, &name)),
-            // After a recovery, a machine's relay serves the old cluster until that machine is rebuilt too.
-            Verdict::Refused(why) if bundle.joins && is_foreign(&why) => answers.foreign.push((relay, why)),
-            Verdict::Refused(why) => return Err(refusal(bundle, relay, &why)),
-            Verdict::Unreachable(why) => answers.unreachable.push(format!("{relay} ({why})")),
-        }
-    }
-    Ok(answers)
-}
-
-fn to_async(listener: &TcpListener) -> io::Result<tokio::net::TcpListener> {
+fn to_async(listener: TcpListener) -> io::Result<tokio::net::TcpListener> {
     listener.set_nonblocking(true)?;
-    tokio::net::TcpListener::from_std(listener.try_clone()?)
+    tokio::net::TcpListener::from_std(listener)
 }
 
 fn is_foreign(why: &RelayRefusal) -> bool {

@@ -1,125 +1,118 @@
 //! The files that an installation writes, and the checks that it overwrites nothing of another member.
 
-use std::ffi::OsString;
 use std::fs;
 use std::net::SocketAddr;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
-use raftbank_os::file::read_short_text;
-use raftbank_os::write::{Owner, replace_private};
+use raftbank_member::data_dir::{self, STAGING, contents, old_suffix, with_suffix};
+use raftbank_member::history;
+use raftbank_member::job::{Job, TaskKind};
+use raftbank_os::file::{parent_dir, read_short_text};
+use raftbank_os::time::now_ms;
 use raftbank_wire::admission::Secret;
+use raftbank_wire::inquiry::Inquiry;
 
-use super::data_dir::{entries, is_data, with_suffix};
-use super::instances::PlainNode;
-use super::record::Stage;
 use crate::commands::cluster::deployment::bundle::{Bundle, unwritable};
-use crate::commands::cluster::deployment::config::ConfigFile;
-use crate::commands::cluster::deployment::systemd::NODE;
+use crate::commands::cluster::deployment::config::{ConfigFile, write_secret};
+use crate::commands::cluster::deployment::job::LocalNode;
+use crate::commands::cluster::deployment::relays::machine;
+use crate::commands::cluster::deployment::systemd::{self, NODE};
 use crate::failure::Failure;
 use crate::local::paths::{NodePaths, instances};
 use crate::output::note;
 
-/// An installation that the files on this machine allow.
+/// The installation of one bundle.
 pub struct Plan<'a> {
     pub bundle: &'a Bundle,
-    pub stage: Stage,
-    /// The node's unit.
-    pub unit: String,
-    /// As it was configured before this installation.
-    pub plain: PlainNode,
-    etc: PathBuf,
-    pub key_file: PathBuf,
-    /// The node's comes first.
-    configs: Vec<ConfigFile>,
-    pub data_dir: PathBuf,
-    pub node_socket: PathBuf,
+    pub inquiry: Inquiry,
+    /// The new member's node.
+    pub node: LocalNode,
+    /// The node of `raftbankd.service`, as it was configured before.
+    pub plain: LocalNode,
+    /// The new node is an instance that takes the place of that one.
+    pub retires_plain_node: bool,
     /// Where the relay listens, if this machine runs one.
     pub relay_socket: Option<SocketAddr>,
-    pub gateway_socket: Option<SocketAddr>,
+    root: &'a Path,
+    configs: Vec<ConfigFile>,
 }
 
 impl<'a> Plan<'a> {
-    /// Reads the configuration and checks the machine, without changing it. `root` is `/` except in tests.
-    pub fn new(root: &Path, bundle: &'a Bundle, relay: Option<SocketAddr>, stage: Stage) -> Result<Self, Failure> {
-        let plan = Self::unchecked(root, bundle, relay, stage)?;
-        plan.check_use(stage)?;
-        if stage == Stage::Unused {
-            plan.check_no_data(root, &root.join("var/lib/raftbank"))?;
-        }
-        plan.check_no_other_cluster(root)?;
-        Ok(plan)
-    }
-
-    /// Reads the configuration and adapts it in memory, without checking the machine.
-    pub fn unchecked(
-        root: &Path,
-        bundle: &'a Bundle,
-        relay: Option<SocketAddr>,
-        stage: Stage,
-    ) -> Result<Self, Failure> {
+    /// Reads the configuration and adapts it in memory.
+    pub fn new(root: &'a Path, bundle: &'a Bundle, relay: Option<SocketAddr>) -> Result<Self, Failure> {
         let etc = root.join("etc/raftbank");
-        let mut node = ConfigFile::node(&etc)?;
-        let gateway = ConfigFile::gateway(&etc)?;
-        let gateway_socket = gateway.get("http", "listen").and_then(|listen| listen.parse().ok());
-        let plain = PlainNode::of(&node);
-        let Layout { unit, data_dir, key_file, node_socket } = Layout::of(root, bundle, &node, &plain);
+        let in_etc = |name: &str| etc.join(name).display().to_string();
+        let name = bundle.node.as_str();
+        let mut file = ConfigFile::node(&etc)?;
+        let plain = LocalNode::plain(&file)?;
+        // A cluster that began with one member, as after a restore, has that node beside its instances.
+        let is_plain_again = bundle.joins && plain.name() == name;
+        let is_instance = bundle.shares_machine() && !(is_plain_again && plain.has_data());
+        if !is_instance {
+            file.set("node", "id", name)?;
+            file.set("node", "key", in_etc("node.key"))?;
+            plain.choose_data_dir(&mut file, name, root)?;
+        }
+        // A node that joins the others on their machine finds the genesis and the relays in its join file.
+        if !(bundle.shares_machine() && bundle.joins) {
+            file.set("node", "genesis", in_etc("genesis.toml"))?;
+            file.set_relays(&bundle.relays)?;
+        }
+        file.set("relay", "secret", in_etc("relay.secret"))?;
+        let node =
+            LocalNode::of(&file, if is_instance { NodePaths::of_instance(name, root) } else { NodePaths::default() })?;
 
-        configure_node(&mut node, bundle, &etc, &data_dir)?;
-        let mut configs = vec![node, gateway];
+        let mut configs = vec![file];
         let mut relay_socket = None;
         if let Some(wanted) = relay {
-            let mut config = ConfigFile::relay(&etc)?;
-            relay_socket = Some(configure_relay(&mut config, &etc, wanted)?);
-            configs.push(config);
+            let mut file = ConfigFile::relay(&etc)?;
+            relay_socket = Some(machine::set_listen(&mut file, wanted)?);
+            file.set("relay", "secret", in_etc("relay.secret"))?;
+            configs.push(file);
         }
-        Ok(Self {
-            bundle,
-            stage,
-            unit,
-            plain,
-            etc,
-            key_file,
-            configs,
-            data_dir,
-            node_socket,
-            relay_socket,
-            gateway_socket,
-        })
+        let retires_plain_node = is_instance && (is_plain_again || !bundle.joins);
+        Ok(Self { bundle, inquiry: bundle.inquiry()?, node, plain, retires_plain_node, relay_socket, root, configs })
     }
 
-    /// Whether the data directory is complete.
-    pub fn has_data(&self) -> bool {
-        let has = |name: &str| self.data_dir.join(name).exists();
-        has("meta") && !has("creating") && (has("join") || !self.bundle.joins)
+    /// The unfinished installation of this bundle, if there is one.
+    pub fn job(&self) -> Result<Option<Job>, Failure> {
+        let own = TaskKind::Install(self.inquiry.member.key);
+        Ok(self.node.job()?.filter(|job| job.task.as_ref().is_some_and(|task| task.kind == own)))
     }
 
-    /// Whether the data directory came from a backup. It then has its own block 0, in place of a genesis file.
-    pub fn is_restored(&self) -> bool {
-        self.data_dir.join("block0").exists()
+    /// Whether `--rebuild` applies. Instances share their configuration, so one alone cannot change its cluster.
+    pub fn replaces(&self, rebuild: bool) -> bool {
+        let changes_cluster = self.has_same_secret() == Some(false) || !self.bundle.shares_machine();
+        rebuild && (!changes_cluster || instances(self.root).is_empty())
     }
 
-    /// A used bundle only serves to finish its own installation, with the data directory that it created.
-    fn check_use(&self, stage: Stage) -> Result<(), Failure> {
-        let keys = fs::read_to_string(&self.key_file).unwrap_or_default();
-        let is_own_data = self.has_data() && keys.lines().any(|key| key == self.bundle.key);
-        let node = &self.bundle.node;
-        let dir = self.data_dir.display();
-        match stage {
-            Stage::Unused => Ok(()),
-            Stage::Started if !self.has_data() => Ok(()),
-            Stage::Started | Stage::Initialized if is_own_data => Ok(()),
-            _ if self.has_data() => Err(Failure::usage("bundle_used", "this bundle was already used on this machine")
-                .hint("delete it; bankctl status shows this machine's node")),
-            _ => {
-                let message = format!(
-                    "this bundle was already used on this machine, and {dir} is gone. With an empty disk, {node} could \
-                     vote twice or sign a fork"
-                );
-                let mut next = vec![format!("check that its disk is mounted: findmnt -T {dir}")];
-                next.extend(self.bundle.renewal());
-                Err(Failure { next, ..Failure::usage("bundle_used", message) })
-            }
+    pub fn has_key(&self) -> bool {
+        fs::read_to_string(&self.node.config.key).is_ok_and(|keys| keys.lines().any(|key| key == self.bundle.key))
+    }
+
+    /// Fails if this machine has used the bundle, however long ago.
+    pub fn check_unused(&self) -> Result<(), Failure> {
+        let membership = self
+            .bundle
+            .cluster()
+            .and_then(|(_, genesis, join)| history::find(&self.node.config, genesis, join.as_ref()));
+        if membership.is_none() {
+            return Ok(());
         }
+        let message = "this bundle was already used on this machine";
+        if self.node.has_data() {
+            return Err(
+                Failure::usage("bundle_used", message).hint("delete it; bankctl status shows this machine's node")
+            );
+        }
+        let dir = self.node.dir().display();
+        let message = format!(
+            "{message}, and {dir} is gone. With an empty disk, {} could vote twice or sign a fork",
+            self.bundle.node
+        );
+        let next = [vec![format!("check that its disk is mounted: findmnt -T {dir}")], self.bundle.renewal()].concat();
+        Err(Failure { next, ..Failure::usage("bundle_used", message) })
     }
 
     /// The refusal for a machine that has another node, which may well be a voter in production.
@@ -134,178 +127,97 @@ impl<'a> Plan<'a> {
         let clear = if self.bundle.joins {
             "add --rebuild, which stops the node and sets its data directory aside. Move any other data yourself"
         } else {
-            "stop the node and move its data elsewhere. With --restore, --rebuild does that for you"
+            "stop the node and move its data elsewhere"
         };
         let next = vec![check, format!("only if that data is no longer needed, {clear}")];
         Failure { next, ..Failure::usage("other_data", message) }
     }
 
-    fn check_no_data(&self, root: &Path, state: &Path) -> Result<(), Failure> {
+    /// Fails if the machine has ledger data, or the files of another cluster.
+    pub fn check_vacant(&self) -> Result<(), Failure> {
         // The nodes of its own cluster are no obstacle to an instance.
         let has_siblings = self.bundle.shares_machine() && self.has_same_secret() == Some(true);
-        let is_plain_in_use = self.plain.is_replaced_by(self.bundle) && self.plain.has_data();
-        let mut found = entries(state)
-            .filter(|path| !has_siblings && is_data(path))
-            .chain(entries(&self.data_dir).map(|_| self.data_dir.clone()))
-            .chain(is_plain_in_use.then(|| self.plain.data_dir.clone()));
-        if let Some(path) = found.next() {
+        let own = contents(self.node.dir()).is_ok_and(|found| !found.is_empty()).then(|| self.node.dir().to_owned());
+        let plain = (self.retires_plain_node && self.plain.has_data()).then(|| self.plain.dir().to_owned());
+        if let Some(path) = self.node.other_data(self.root).filter(|_| !has_siblings).or(own).or(plain) {
             return Err(self.occupied(format!("this machine already has ledger data in {}", path.display())));
         }
-        if !has_siblings && !instances(root).is_empty() {
+        // An installation that was killed before it wrote the secret has left only its record.
+        let is_unmade = |dir: &Path| dir.join(STAGING).exists() && data_dir::lacks_ledger(dir);
+        let is_other = |socket: &PathBuf| {
+            let paths = NodePaths::of_socket(socket, self.root);
+            *socket != self.node.config.socket
+                && !paths.variable("RAFTBANKD_NODE__DATA_DIR").is_some_and(|dir| is_unmade(dir.as_ref()))
+        };
+        if !has_siblings && instances(self.root).iter().any(is_other) {
             let message = "this machine has instances of raftbankd@.service, which share its configuration";
             let hint = "see them with bankctl status. Only if they are no longer needed, discard them \
                         (installation.md, Start over)";
             return Err(Failure::usage("other_data", message).hint(hint));
         }
-        Ok(())
+        // Another secret belongs to another cluster, whose relay or whose unmounted node may be on this machine.
+        let secret = self.secret_file();
+        let members = self.root.join("var/lib/raftbank-relay/members");
+        let has_other_relay = !secret.exists() && self.relay_socket.is_some() && members.exists();
+        if self.has_same_secret().unwrap_or(!has_other_relay) {
+            return Ok(());
+        }
+        Err(Failure::usage("other_cluster", "this machine is configured for another cluster").hint(format!(
+            "only if no working cluster needs this machine or its relay: systemctl stop raftbank.target && rm -f {} {}",
+            secret.display(),
+            members.display()
+        )))
     }
 
-    /// Fails if the machine has ledger data besides the directory that `--rebuild` sets aside.
-    pub fn check_no_data_besides(&self, root: &Path, old: &Path) -> Result<(), Failure> {
-        let is_other = |path: &PathBuf| is_data(path) && !path.starts_with(old);
-        let Some(path) = entries(&root.join("var/lib/raftbank")).find(is_other) else { return Ok(()) };
-        let message = format!("nothing was changed, because this machine has other ledger data in {}", path.display());
-        Err(Failure::usage("other_data", message).hint("if no member needs that data, move it elsewhere"))
+    pub fn secret_file(&self) -> PathBuf {
+        self.root.join("etc/raftbank/relay.secret")
     }
 
     /// Whether the machine's relay secret is the bundle's; `None` if it has none.
     pub fn has_same_secret(&self) -> Option<bool> {
-        let secret: Secret =
-            read_short_text(&self.etc.join("relay.secret"), Secret::FILE_BYTES_MAX).ok()?.parse().ok()?;
-        Some(self.bundle.secret.parse() == Ok(secret))
+        let secret: Secret = read_short_text(&self.secret_file(), Secret::FILE_BYTES_MAX).ok()?.parse().ok()?;
+        Some(secret == self.inquiry.secret)
     }
 
-    /// Another secret belongs to another cluster, whose relay or whose unmounted node may be on this machine.
-    fn check_no_other_cluster(&self, root: &Path) -> Result<(), Failure> {
-        let path = self.etc.join("relay.secret");
-        let members = root.join("var/lib/raftbank-relay/members");
-        let is_other = match self.has_same_secret() {
-            Some(is_same) => !is_same,
-            None => !path.exists() && self.relay_socket.is_some() && members.exists(),
+    /// The genesis file, or the join file. The data directory gets its own copy of that.
+    pub fn origin_file(&self) -> PathBuf {
+        if self.bundle.joins { self.node.dir().join(STAGING).join("join") } else { self.node.config.genesis.clone() }
+    }
+
+    /// systemd creates an instance's state directory only when it starts the unit.
+    pub fn create_state_directory(&self) -> Result<(), Failure> {
+        let state = parent_dir(self.node.dir());
+        let create = || {
+            let model = fs::metadata(self.root.join("var/lib/raftbank"))?;
+            data_dir::create(state).and_then(|()| chown(state, Some(model.uid()), Some(model.gid())))
         };
-        if !is_other {
-            return Ok(());
-        }
-        let path = path.display();
-        let members = members.display();
-        Err(Failure::usage("other_cluster", "this machine is configured for another cluster").hint(format!(
-            "only if no working cluster needs this machine or its relay: systemctl stop raftbank.target && rm -f \
-             {path} {members}"
-        )))
+        if state.exists() { Ok(()) } else { create().map_err(|error| unwritable(state, &error)) }
     }
 
-    fn join_file(&self) -> PathBuf {
-        self.etc.join(format!("{}.join", self.bundle.node))
-    }
-
-    /// Copies the key file, even if the machine has no data, because the data disk may merely be unmounted.
-    pub fn keep_old_key(&self, suffix: &str) -> Result<(), Failure> {
-        if self.key_file.exists() {
-            let copy = with_suffix(&self.key_file, suffix);
-            fs::copy(&self.key_file, &copy).map_err(|error| unwritable(&copy, &error))?;
+    /// Copies the key file, unless it is the bundle's.
+    pub fn keep_old_key(&self) -> Result<(), Failure> {
+        let key = &self.node.config.key;
+        if key.exists() && !self.has_key() {
+            let copy = with_suffix(key, &old_suffix(now_ms()));
+            fs::copy(key, &copy).map_err(|error| unwritable(&copy, &error))?;
             note(&format!("kept the old private key as {}", copy.display()));
         }
         Ok(())
     }
 
-    /// The secrets are root's until `systemd-tmpfiles` has set their owners.
-    pub fn write_files(&self) -> Result<(), Failure> {
-        write_secret(&self.etc.join("relay.secret"), &format!("{}\n", self.bundle.secret))?;
-        write_secret(&self.key_file, &format!("{}\n", self.bundle.key))?;
+    pub fn write_files(&self, with_origin: bool) -> Result<(), Failure> {
+        write_secret(&self.secret_file(), &format!("{}\n", self.bundle.secret))?;
+        write_secret(&self.node.config.key, &format!("{}\n", self.bundle.key))?;
+        if with_origin {
+            write_secret(&self.origin_file(), &self.bundle.origin_text().unwrap_or_default())?;
+        }
         self.configs.iter().try_for_each(ConfigFile::write)
     }
 
-    /// Writes the genesis file or the join file.
-    pub fn write_origin(&self) -> Result<(), Failure> {
-        let path = if self.bundle.joins { self.join_file() } else { self.etc.join("genesis.toml") };
-        write_secret(&path, &self.bundle.origin_text().unwrap_or_default())
+    /// Without its data it would fail at every boot, and `bankctl` would prefer a socket that it has left behind.
+    pub async fn retire_plain_node(&self) -> Result<(), Failure> {
+        systemd::disable(&[NODE]).await?;
+        let _ = fs::remove_file(&self.plain.config.socket);
+        Ok(())
     }
-
-    /// The arguments of `raftbankd` that name its configuration.
-    pub fn config_arguments(&self) -> Vec<OsString> {
-        vec!["--config".into(), self.configs[0].path.clone().into()]
-    }
-
-    /// The arguments of `raftbankd` that create the data directory.
-    pub fn init_arguments(&self) -> Vec<OsString> {
-        let mut arguments = self.config_arguments();
-        arguments.push("--init".into());
-        if self.bundle.joins {
-            arguments.extend(["--join".into(), self.join_file().into()]);
-        }
-        arguments
-    }
-
-    /// The data directory has a copy, and `raftbankd --rejoin` would use this one after the loss of that directory.
-    pub fn remove_join_file(&self) {
-        let _ = fs::remove_file(self.join_file());
-    }
-}
-
-/// Where the new member's node runs.
-struct Layout {
-    unit: String,
-    data_dir: PathBuf,
-    key_file: PathBuf,
-    node_socket: PathBuf,
-}
-
-impl Layout {
-    fn of(root: &Path, bundle: &Bundle, config: &ConfigFile, plain: &PlainNode) -> Self {
-        let name = bundle.node.as_str();
-        let data_dir = match config.get("node", "data_dir").map(Path::new) {
-            // A directory outside the default place is the operator's choice.
-            Some(dir) if dir.parent() != Some(Path::new("/var/lib/raftbank")) => dir.to_owned(),
-            _ => root.join("var/lib/raftbank").join(name),
-        };
-        let key_file = root.join("etc/raftbank").join("node.key");
-        let defaults = Self { unit: NODE.to_owned(), data_dir, key_file, node_socket: plain.socket.clone() };
-        if bundle.shares_machine() { defaults.overridden_by(NodePaths::of_instance(name, root)) } else { defaults }
-    }
-
-    /// Instances share one configuration file, so each unit overrides these settings in its environment.
-    fn overridden_by(self, instance: NodePaths) -> Self {
-        let variable = |name| instance.variable(name).map(PathBuf::from);
-        Self {
-            data_dir: variable("RAFTBANKD_NODE__DATA_DIR").unwrap_or(self.data_dir),
-            key_file: variable("RAFTBANKD_NODE__KEY").unwrap_or(self.key_file),
-            node_socket: variable("RAFTBANKD_NODE__SOCKET").unwrap_or(self.node_socket),
-            unit: instance.unit.unwrap_or(self.unit),
-        }
-    }
-}
-
-fn configure_node(config: &mut ConfigFile, bundle: &Bundle, etc: &Path, data_dir: &Path) -> Result<(), Failure> {
-    let in_etc = |name: &str| etc.join(name).display().to_string();
-    if !bundle.shares_machine() {
-        config.set("node", "id", bundle.node.as_str())?;
-        config.set("node", "data_dir", data_dir.display().to_string())?;
-        config.set("node", "key", in_etc("node.key"))?;
-    }
-    // An instance that joins finds the genesis and the relays in its join file, and its siblings keep theirs.
-    if !(bundle.shares_machine() && bundle.joins) {
-        config.set("node", "genesis", in_etc("genesis.toml"))?;
-        config.set_relays(&bundle.relays)?;
-    }
-    config.set("relay", "secret", in_etc("relay.secret"))
-}
-
-/// Returns the socket that the relay will listen on. A configured wildcard address with the wanted port is kept.
-fn configure_relay(config: &mut ConfigFile, etc: &Path, wanted: SocketAddr) -> Result<SocketAddr, Failure> {
-    let configured = config.get("relay", "listen").and_then(|listen| listen.parse::<SocketAddr>().ok());
-    let listen = match configured {
-        Some(socket) if socket.ip().is_unspecified() && socket.port() == wanted.port() => socket,
-        _ => wanted,
-    };
-    config.set("relay", "listen", listen.to_string())?;
-    config.set("relay", "secret", etc.join("relay.secret").display().to_string())?;
-    Ok(listen)
-}
-
-fn write_secret(path: &Path, text: &str) -> Result<(), Failure> {
-    // Running instances share some of these files, and could not read a new one until it has its owner.
-    if read_short_text(path, text.len() as u64).is_ok_and(|found| found == text) {
-        return Ok(());
-    }
-    replace_private(path, text.as_bytes(), Owner::Writer).map_err(|error| unwritable(path, &error))
 }

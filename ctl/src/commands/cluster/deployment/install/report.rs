@@ -1,11 +1,11 @@
 //! The end of an installation: the cluster's state and the next steps.
 
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raftbank_api::{MemberPart, StatusReply};
 use raftbank_client::NodeClient;
-use serde_json::{Value, json};
+use raftbank_member::job::Made;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::plan::Plan;
@@ -34,19 +34,11 @@ const AFTER_RESTORE: [&str; 4] = [
     "run systemctl start raftbank-backup, and copy /var/backups/raftbank off-site (backup.md)",
 ];
 
-pub struct Report {
-    status: StatusReply,
-    units: Vec<String>,
-    summary: String,
-    next: Vec<String>,
-    old_data: Option<PathBuf>,
-}
-
 /// Waits until a new member votes, or until a learner has the leader's blocks.
 pub async fn wait_until_caught_up(plan: &Plan<'_>) -> Result<(), Failure> {
     let name = &plan.bundle.node;
     note(&format!("waiting for {name} to catch up. If you interrupt this, {name} continues"));
-    let node = NodeClient::new(&plan.node_socket, STATUS_TIMEOUT);
+    let node = NodeClient::new(&plan.node.config.socket, STATUS_TIMEOUT);
     let waited =
         membership::wait_on_own_node(&node, name, &format!("{name} is installed, but has not caught up")).await;
     let next =
@@ -54,17 +46,9 @@ pub async fn wait_until_caught_up(plan: &Plan<'_>) -> Result<(), Failure> {
     waited.map_err(|failure| Failure { next, ..failure })
 }
 
-/// Waits briefly for the new nodes to settle. `old_data` is where `--rebuild` has put the previous data directory.
-pub async fn observe(plans: &[Plan<'_>], units: Vec<String>, old_data: Option<PathBuf>) -> Result<Report, Failure> {
-    let status = wait_until_settled(plans).await?;
-    let summary = summary(plans, &status);
-    let next = remaining_steps(plans, &status, old_data.as_deref());
-    Ok(Report { status, units, summary, next, old_data })
-}
-
 /// Returns the first node's status once it has settled, or as it is after [`SETTLE_WAIT`].
-async fn wait_until_settled(plans: &[Plan<'_>]) -> Result<StatusReply, Failure> {
-    let node = NodeClient::of_any(vec![plans[0].node_socket.clone()], STATUS_TIMEOUT);
+pub async fn wait_until_settled(plans: &[Plan<'_>]) -> Result<StatusReply, Failure> {
+    let node = NodeClient::of_any(vec![plans[0].node.config.socket.clone()], STATUS_TIMEOUT);
     let deadline = Instant::now() + SETTLE_WAIT;
     loop {
         let status = node.status().await?;
@@ -114,7 +98,7 @@ fn summary(plans: &[Plan<'_>], status: &StatusReply) -> String {
     }
 }
 
-fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, old_data: Option<&Path>) -> Vec<String> {
+fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, made: &Made) -> Vec<String> {
     let bundle = plans[0].bundle;
     let mut next = Vec::new();
     if !have_joined(plans, status) {
@@ -132,13 +116,13 @@ fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, old_data: Option<&P
     } else {
         next.push(format!("delete the original of {}.bundle, and any other copy", bundle.node));
     }
-    if let Some(dir) = old_data {
+    if let Some(dir) = &made.old_data {
         next.push(format!(
             "the old data may have payments that this ledger lacks. Once you have ruled that out: rm -r {}",
             shell_path(dir)
         ));
     }
-    if plans[0].is_restored() {
+    if made.recovery.is_some() {
         next.extend(AFTER_RESTORE.map(str::to_owned));
     } else if missing.is_empty() && !bundle.joins {
         next.extend(AFTER_LAST_FOUNDER.map(str::to_owned));
@@ -165,24 +149,23 @@ fn steps_for_missing_members(bundle: &Bundle, missing: &[&str]) -> Vec<String> {
     steps
 }
 
-impl Report {
-    /// `restored` is the JSON report of a restore.
-    pub fn print(&self, out: Out, restored: Option<Value>) {
-        let Self { status, units, summary, next, old_data } = self;
-        let mut object =
-            json!({ "id": status.node, "units": units, "status": status::as_json(status, None), "next": next });
-        if let Some(dir) = old_data {
-            object["old_data"] = dir.to_string_lossy().into();
-        }
-        if let Some(restored) = restored {
-            object["restore"] = restored;
-        }
-        out.result(object, || {
-            let rows = status.members.iter().map(|member| {
-                let reachable = if member.reachable { "yes" } else { "no" };
-                [member.id.clone(), reachable.to_owned(), member.height.to_string()]
-            });
-            format!("\n{}\n\n{summary} {}", table(["MEMBER", "REACHABLE", ">HEIGHT"], rows), next_steps(next))
-        });
+/// `repairs` are the steps for the units that have failed.
+pub fn print(out: Out, plans: &[Plan<'_>], status: &StatusReply, made: &Made, units: &[&str], repairs: Vec<String>) {
+    let next = [repairs, remaining_steps(plans, status, made)].concat();
+    let mut object =
+        json!({ "id": status.node, "units": units, "status": status::as_json(status, None), "next": next });
+    if let Some(dir) = &made.old_data {
+        object["old_data"] = dir.to_string_lossy().into();
     }
+    if made.recovery.is_some() {
+        object["restore"] = made.json.clone();
+    }
+    out.result(object, || {
+        let rows = status.members.iter().map(|member| {
+            let reachable = if member.reachable { "yes" } else { "no" };
+            [member.id.clone(), reachable.to_owned(), member.height.to_string()]
+        });
+        let members = table(["MEMBER", "REACHABLE", ">HEIGHT"], rows);
+        format!("\n{members}\n\n{} {}", summary(plans, status), next_steps(&next))
+    });
 }

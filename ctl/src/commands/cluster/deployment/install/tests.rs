@@ -1,18 +1,14 @@
-//! The checks and files of an installation, on a directory that stands in for a machine. `tests/systemd` runs whole
-//! installations.
+//! The checks and files of an installation, on a directory that stands in for a machine. `tests/e2e` and
+//! `tests/systemd` run whole installations.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::path::Path;
 
-use clap::{Args, Command, FromArgMatches};
 use tempfile::TempDir;
 
-use super::instances::configure_gateway;
+use super::gateway::GatewayArgs;
 use super::plan::Plan;
-use super::record::{Record, Stage, stages};
-use super::restore::{Restore, forget, refuse_new_ledger};
-use super::{InstallArgs, check_outside};
 use crate::commands::cluster::deployment::bundle::Bundle;
 use crate::commands::cluster::deployment::bundle::tests::{on_one_machine, sample};
 use crate::local::files::gateway_nodes;
@@ -31,17 +27,13 @@ fn machine() -> TempDir {
     root
 }
 
-fn plan<'a>(root: &Path, bundle: &'a Bundle, stage: Stage) -> Result<Plan<'a>, String> {
-    Plan::new(root, bundle, Some("10.0.0.12:7400".parse().unwrap()), stage).map_err(|failure| failure.code)
+fn plan<'a>(root: &'a Path, bundle: &'a Bundle) -> Result<Plan<'a>, String> {
+    let plan = Plan::new(root, bundle, Some("10.0.0.12:7400".parse().unwrap()));
+    plan.and_then(|plan| plan.check_vacant().map(|()| plan)).map_err(|failure| failure.code)
 }
 
-fn parse(words: &[&str]) -> InstallArgs {
-    let command = InstallArgs::augment_args(Command::new("install")).no_binary_name(true);
-    InstallArgs::from_arg_matches(&command.try_get_matches_from(words).unwrap()).unwrap()
-}
-
-fn refusal(root: &Path, bundle: &Bundle, stage: Stage) -> String {
-    plan(root, bundle, stage).err().unwrap_or_default()
+fn refusal(root: &Path, bundle: &Bundle) -> String {
+    plan(root, bundle).err().unwrap_or_default()
 }
 
 #[test]
@@ -52,13 +44,12 @@ fn configuration_keeps_its_comments_and_the_operators_settings() {
     let volume = root.path().join("srv/ledger").display().to_string();
     let edited = sample.replace("/var/lib/raftbank/n1", &volume).replace("heartbeat_ms = 50", "heartbeat_ms = 70");
     put(root.path(), "etc/raftbank/raftbankd.toml", &edited);
-    plan(root.path(), &bundle, Stage::Unused).unwrap().write_files().unwrap();
+    plan(root.path(), &bundle).unwrap().write_files(true).unwrap();
 
     let read = |name: &str| fs::read_to_string(root.path().join("etc/raftbank").join(name)).unwrap();
     let expected = edited.replace("id = \"n1\"", "id = \"n2\"").replace("= []", "= [\"10.0.0.12:7400\"]");
     assert_eq!(read("raftbankd.toml").replace(&format!("{}/etc", root.path().display()), "/etc"), expected);
     assert!(read("relayd.toml").contains("a free port and logs it.\nlisten = \"10.0.0.12:7400\"\n"));
-    assert_eq!(read("httpd.toml"), include_str!("../../../../../../etc/httpd.toml"));
     assert_eq!(read("node.key").trim_end(), bundle.key);
 }
 
@@ -80,7 +71,7 @@ fn other_data_and_other_clusters_are_refused() {
     ] {
         let root = machine();
         put(root.path(), path, text);
-        assert_eq!(refusal(root.path(), &sample(), Stage::Unused), code, "{path}");
+        assert_eq!(refusal(root.path(), &sample()), code, "{path}");
     }
 }
 
@@ -89,43 +80,18 @@ fn rebuild_notices_other_data_before_it_sets_the_old_member_aside() {
     let dir = machine();
     let bundle = sample();
     let root = dir.path();
-    let old = root.join("var/lib/raftbank/n2");
-    let plan = Plan::unchecked(root, &bundle, None, Stage::Unused).unwrap();
-    for path in ["n2/meta", "n2.before-refounding/meta", "n2.old-1/meta", "copy/ranges/0", "notes.txt"] {
+    put(
+        root,
+        "etc/raftbank/raftbankd.toml",
+        &format!("[node]\nid = 'n2'\ndata_dir = '{}/var/lib/raftbank/n2'", root.display()),
+    );
+    let plan = Plan::new(root, &bundle, None).unwrap();
+    for path in ["n2/meta", "n2.before-refounding/meta", "n2.old-1Z/meta", "copy/ranges/0", "notes.txt"] {
         put(root, &format!("var/lib/raftbank/{path}"), "");
     }
-    assert_eq!(plan.check_no_data_besides(root, &old), Ok(()));
-    assert_eq!(check_outside(&old, &root.join("var/lib/raftbank/copy")), Ok(()));
-    assert!(check_outside(&old, &old.join("meta")).is_err());
+    assert_eq!(plan.node.check_no_other_data(root), Ok(()));
     put(root, "var/lib/raftbank/n7/mark", "");
-    assert_eq!(plan.check_no_data_besides(root, &old).unwrap_err().code, "other_data");
-}
-
-#[test]
-fn used_bundle_only_finishes_its_own_installation() {
-    let dir = machine();
-    let bundle = sample();
-    let root = dir.path();
-    let record = Record::new(&root.join("etc/raftbank"), &bundle.inquiry().unwrap());
-    assert_eq!(record.stage(), Ok(Stage::Unused));
-    let refusals = || {
-        [Stage::Started, Stage::Initialized, Stage::Installed].map(|stage| {
-            record.write(stage).unwrap();
-            refusal(root, &bundle, record.stage().unwrap())
-        })
-    };
-    plan(root, &bundle, Stage::Unused).unwrap().write_files().unwrap();
-    let config = fs::read_to_string(root.join("etc/raftbank/raftbankd.toml")).unwrap();
-    assert!(config.contains("var/lib/raftbank/n2\""), "{config}");
-    assert_eq!(refusals(), ["", "bundle_used", "bundle_used"], "without a data directory");
-    put(root, "var/lib/raftbank/n2/meta", "");
-    assert_eq!(refusals(), ["", "", "bundle_used"], "with its data directory");
-    put(root, "var/lib/raftbank/n2/creating", "");
-    assert_eq!(refusals(), ["", "bundle_used", "bundle_used"], "with an unfinished one");
-    fs::remove_file(root.join("var/lib/raftbank/n2/creating")).unwrap();
-    put(root, "etc/raftbank/node.key", "of a later bundle\n");
-    assert_eq!(refusals(), ["bundle_used"; 3], "with that of another installation");
-    assert_eq!(Record::new(&root.join("etc/raftbank"), &sample().inquiry().unwrap()).stage(), Ok(Stage::Unused));
+    assert_eq!(plan.node.check_no_other_data(root).unwrap_err().code, "other_data");
 }
 
 #[test]
@@ -133,89 +99,28 @@ fn instance_accepts_only_siblings_of_its_own_cluster() {
     let dir = machine();
     let root = dir.path();
     let [a, b] = on_one_machine();
-    let first = plan(root, &a, Stage::Unused).unwrap();
-    assert_eq!((first.unit.as_str(), &first.data_dir), ("raftbankd@a.service", &root.join("var/lib/raftbank-a/a")));
+    let first = plan(root, &a).unwrap();
+    assert_eq!(
+        (first.node.unit.as_str(), first.node.dir()),
+        ("raftbankd@a.service", &*root.join("var/lib/raftbank-a/a"))
+    );
     put(root, "var/lib/raftbank-a/a/meta", "");
-    assert_eq!(refusal(root, &b, Stage::Unused), "other_data", "of an unknown cluster");
-    first.write_files().unwrap();
+    assert_eq!(refusal(root, &b), "other_data", "of an unknown cluster");
+    first.write_files(true).unwrap();
     assert_eq!(fs::read_to_string(root.join("etc/raftbank/a.key")).unwrap().trim_end(), a.key);
-    assert_eq!(refusal(root, &b, Stage::Unused), "");
-    assert_eq!(refusal(root, &a, Stage::Initialized), "");
-    assert_eq!(refusal(root, &a, Stage::Unused), "other_data", "its own place is taken");
-    assert_eq!(refusal(root, &b, Stage::Initialized), "bundle_used", "with an empty disk");
+    assert_eq!(refusal(root, &b), "");
+    assert_eq!(refusal(root, &a), "other_data", "its own place is taken");
 }
 
-#[test]
-fn gateway_follows_the_machine_to_instances_and_back() {
+#[tokio::test]
+async fn gateway_follows_the_machine_to_instances_and_back() {
     let dir = machine();
-    let nodes = |bundle: &Bundle| {
-        configure_gateway(dir.path(), bundle).unwrap();
+    let nodes = async |bundle: &Bundle| {
+        GatewayArgs::default().configure(dir.path(), bundle).await.unwrap();
         gateway_nodes(&dir.path().join("etc/raftbank/httpd.toml")).unwrap()
     };
     put(dir.path(), "run/raftbank/later/raftbankd.sock", "");
     let expected = ["a", "b", "later"].map(|name| dir.path().join(format!("run/raftbank/{name}/raftbankd.sock")));
-    assert_eq!(nodes(&on_one_machine()[0]), expected);
-    assert_eq!(nodes(&sample()), [Path::new("/run/raftbank/raftbankd.sock")]);
-}
-
-#[test]
-fn bundles_of_one_command_finish_together() {
-    let etc = tempfile::tempdir().unwrap();
-    let records = on_one_machine().map(|bundle| Record::new(etc.path(), &bundle.inquiry().unwrap()));
-    records[0].write(Stage::Installed).unwrap();
-    assert_eq!(stages(&records).unwrap(), [Stage::Initialized, Stage::Unused]);
-    records[1].write(Stage::Installed).unwrap();
-    assert_eq!(stages(&records).unwrap(), [Stage::Installed; 2]);
-}
-
-#[test]
-fn restore_needs_a_backup_and_a_sole_member_and_never_settles_for_a_new_ledger() {
-    let dir = machine();
-    let mut bundle = sample();
-    let root = dir.path();
-    let args = parse(&["-"]);
-    let restore = |bundle: &Bundle| Restore::for_install(bundle, &root.join("copy"), &args).map_err(|it| it.code);
-    assert_eq!(restore(&bundle).err().unwrap(), "no_backup");
-    put(root, "copy/000001/manifest.toml", "");
-    let plan = plan(root, &bundle, Stage::Unused).unwrap();
-    let resume = || restore(&bundle).unwrap().accept_earlier(&plan).map_err(|failure| failure.code);
-    put(root, "var/lib/raftbank/n2/meta", "");
-    assert_eq!(resume().unwrap_err(), "other_data");
-    put(root, "var/lib/raftbank/n2/block0", "");
-    assert_eq!(resume(), Ok(()));
-    bundle.joins = true;
-    assert_eq!(restore(&bundle).err().unwrap(), "bad_argument");
-}
-
-#[test]
-fn begun_restore_refuses_a_new_ledger_and_names_its_whole_command() {
-    let dir = machine();
-    let bundle = sample();
-    let root = dir.path();
-    let etc = root.join("etc/raftbank");
-    let data = root.join("var/lib/raftbank/n2");
-    let copy = root.join("a copy");
-    put(&copy, "000001/manifest.toml", "");
-    let args = parse(&["-", "--nat", "--restore", copy.to_str().unwrap(), "--keys=/k", "--to=2020-01-31"]);
-    Restore::for_install(&bundle, &copy, &args).unwrap().save_command(&etc).unwrap();
-    let refusal = refuse_new_ledger(&etc, &data).unwrap_err();
-    let command = format!("n2.bundle --nat --restore '{}' --keys /k --to 2020-01-31T23:59:59.999Z", copy.display());
-    assert_eq!(refusal.code, "restore_unfinished", "{refusal:?}");
-    assert!(refusal.next[0].ends_with(&command), "{refusal:?}");
-    forget(&etc).unwrap();
-    assert_eq!(refuse_new_ledger(&etc, &data), Ok(()));
-    // All that 0.4.0 leaves.
-    put(root, "var/lib/raftbank/n2.restoring/meta", "");
-    assert!(refuse_new_ledger(&etc, &data).is_err());
-}
-
-#[test]
-fn installation_is_unfinished_until_its_last_stage() {
-    let etc = tempfile::tempdir().unwrap();
-    let record = Record::new(etc.path(), &sample().inquiry().unwrap());
-    assert_eq!(super::unfinished(etc.path()), None);
-    for (stage, expected) in [(Stage::Started, true), (Stage::Initialized, true), (Stage::Installed, false)] {
-        record.write(stage).unwrap();
-        assert_eq!(super::unfinished(etc.path()).is_some(), expected, "{stage:?}");
-    }
+    assert_eq!(nodes(&on_one_machine()[0]).await, expected);
+    assert_eq!(nodes(&sample()).await, [Path::new("/run/raftbank/raftbankd.sock")]);
 }

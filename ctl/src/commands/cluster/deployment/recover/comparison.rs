@@ -18,8 +18,6 @@ pub enum Place {
     Own(String),
     /// Another member.
     Peer(String),
-    /// This machine's member, whose data an unfinished restore has set aside.
-    SetAside(String),
     Backup {
         /// The path by which commands find this backup.
         path: PathBuf,
@@ -124,7 +122,6 @@ impl Place {
     pub fn name(&self) -> String {
         match self {
             Self::Own(name) | Self::Peer(name) => name.clone(),
-            Self::SetAside(name) => format!("the old data of {name}"),
             Self::Backup { path } => format!("the backup {}", path.display()),
         }
     }

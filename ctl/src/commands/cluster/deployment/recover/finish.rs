@@ -1,100 +1,110 @@
 //! The steps after the change of identity. Each looks at what is there, so all can be repeated.
 
-use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
 use raftbank_api::relay_list::is_loopback;
 use raftbank_api::{MemberPart, StatusReply};
 use raftbank_client::NodeClient;
+use raftbank_member::job::{Job, Recovery, Stage};
+use raftbank_wire::admission::Secret;
 
 use super::comparison::Origin;
-use super::journal::Journal;
-use super::local_node::LocalNode;
 use super::members::{self, Members};
-use super::repeat::LastRecovery;
+use super::notes::Notes;
 use super::report::{self, Recovered};
 use super::{RecoverArgs, keys_files};
 use crate::commands::cluster::deployment::add::{self, NewMember, Purpose};
 use crate::commands::cluster::deployment::address::{Address, Placement};
-use crate::commands::cluster::deployment::bundle::{Bundle, Lifetime};
-use crate::commands::cluster::deployment::install;
+use crate::commands::cluster::deployment::bundle::{Bundle, NewFile};
+use crate::commands::cluster::deployment::config::{ConfigFile, write_secret};
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::commands::cluster::deployment::relays::{self, Cluster, machine, member_list};
-use crate::commands::cluster::deployment::systemd::{self, BACKUP, GATEWAY, RELAY};
+use crate::commands::cluster::deployment::systemd::{self, BACKUP, BACKUP_TIMER, GATEWAY, RELAY};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::local::host;
 use crate::membership;
 use crate::output::note;
 
-/// A little over the limit in raftbank-backup.service.
-const BACKUP_TIMEOUT: Duration = Duration::from_secs(13 * 3_600);
-/// How long the node gets to load its ledger and to elect itself.
-const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a node that has started gets to elect itself.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(120);
+const START_GATEWAY: &str = "systemctl enable --now raftbank-httpd";
 
-pub async fn run(context: &Context, args: &RecoverArgs, journal: &mut Journal, lock: &File) -> Result<(), Failure> {
-    if let Some(bundle) = &journal.bundle {
-        install::install_restored(context.out, bundle, None, None, lock).await?;
+pub async fn run(context: &Context, args: &RecoverArgs, mut node: LocalNode, job: Job) -> Result<(), Failure> {
+    let (Stage::Made(made), Some(mut notes), Some(task)) = (&job.stage, Notes::of(&job), &job.task) else {
+        unreachable!("a recovery has made its data directory")
+    };
+    let recovery = made.recovery.clone().unwrap_or_default();
+    if let Some(restore) = &notes.restore {
+        if !context.out.is_json() {
+            context.out.tell(&made.text);
+        }
+        node = configure_restored(&restore.own).await?;
     }
-    // A restore may have given the node another name and data directory.
-    let node = LocalNode::select(&context.sockets)?;
-    let status = start_node(&node, journal).await?;
+    let status = start_node(&node, &recovery).await?;
     let client = node.client();
     reset_relay(&status).await?;
-    // The cluster needs its other voters even if the gateway or the backup fails.
-    let gateway = start_gateway(journal).await;
+    let mut first = Vec::from_iter(start_gateway(&notes).await);
 
-    let members = Members::of(&journal.members, &node, Origin::Member).await?;
+    let mut members = Members::of(&notes.members, &node, Origin::Member).await?;
+    members.own_address = members.own_address.or_else(|| Some(notes.restore.clone()?.own.address));
     if status.members.len() == 1 {
         list_own_relay(&client, &members).await?;
     }
-    let keys = keys_files::save_new(&status, &journal.dir)?;
+    let keys = keys_files::save_new(&status, &notes.dir)?;
     let mut bundles = Vec::new();
     for member in &members.others {
-        let path = members::bundle_path(&journal.dir, member);
-        if let Some(bundle) = write_bundle(&client, member, &path, args.lifetime).await? {
-            bundles.push((path, bundle));
-        }
+        let path = members::bundle_path(&notes.dir, member);
+        bundles.extend(write_bundle(&client, member, &path, &notes, args).await?.map(|bundle| (path, bundle)));
+        notes.bundled.push(member.clone());
+        node.record(&Job { task: Some(notes.task(task.command.clone())), ..job.clone() })?;
     }
     note("taking the new cluster's first backup. You can install the bundles meanwhile");
     // A run that began before the recovery would not cover the new cluster.
-    let backup = systemd::control_within(&["restart", BACKUP], BACKUP_TIMEOUT).await;
-
-    let has_gateway = gateway == Ok(true);
-    let is_named = |name: &str| members.others.iter().any(|other| other.name.as_str() == name);
-    let awaited = status.members.iter().filter(|member| member.part == MemberPart::Joining && !member.reachable);
-    let unnamed: Vec<_> = awaited.map(|member| member.id.clone()).filter(|name| !is_named(name)).collect();
-    let recovered = Recovered { status: &status, journal, keys, bundles, unnamed, has_gateway };
-    let next = report::next_steps(&client, &recovered).await;
-    if let Err(failure) = gateway.and(backup) {
-        let message = format!("{} leads the new cluster {}, but {}", node.name, recovered.cluster(), failure.message);
-        return Err(Failure { message, next: [failure.next, next].concat(), ..failure });
+    first.extend(systemd::tolerate(systemd::control(&["restart", BACKUP]).await, BACKUP));
+    if notes.restore.is_some() {
+        first.extend(systemd::tolerate(systemd::enable("start", &[BACKUP_TIMER]).await, BACKUP_TIMER));
     }
-    report::print(context.out, &recovered, &next);
-    Journal::remove()
+
+    let is_here = |name: &str| bundles.iter().any(|(_, bundle): &(_, Bundle)| bundle.node.as_str() == name);
+    let awaited = status.members.iter().filter(|member| member.part == MemberPart::Joining && !member.reachable);
+    let awaited = awaited.map(|member| member.id.clone()).filter(|name| !is_here(name)).collect();
+    let recovered = Recovered { status: &status, made, recovery: &recovery, notes: &notes, keys, bundles, awaited };
+    first.extend(report::next_steps(&client, &recovered).await);
+    report::print(context.out, &recovered, &first);
+    node.end_job()
 }
 
-/// Returns the node's status once it leads the new cluster, and records that cluster.
-async fn start_node(node: &LocalNode, journal: &mut Journal) -> Result<StatusReply, Failure> {
-    // Once that is recorded, the other nodes on this machine may be members of the new cluster.
-    if journal.cluster.is_none() {
-        for sibling in node.siblings()? {
+/// Gives the machine the name of the restored member, and what a blank one lacks to reach a relay.
+async fn configure_restored(own: &Placement) -> Result<LocalNode, Failure> {
+    let mut file = ConfigFile::node(&host::etc())?;
+    file.set("node", "id", own.name.as_str())?;
+    file.set_relays(std::slice::from_ref(&own.address))?;
+    let secret = file.settings(&[])?.relay.secret;
+    if !secret.exists() {
+        write_secret(&secret, &Secret::new(rand::random()).to_text())?;
+    }
+    file.write()?;
+    systemd::set_owners().await?;
+    LocalNode::plain(&file)
+}
+
+/// Returns the node's status once it leads the new cluster.
+async fn start_node(node: &LocalNode, recovery: &Recovery) -> Result<StatusReply, Failure> {
+    for sibling in node.siblings()? {
+        // It may have been rebuilt since an earlier run.
+        if !sibling.client().status().await.is_ok_and(|status| hex::encode(status.cluster_id) == recovery.cluster) {
             note(&format!("stopping {}, which belongs to the old cluster", sibling.unit));
-            systemd::control(&["disable", "--now", "--quiet", &sibling.unit]).await?;
+            systemd::disable(&[&sibling.unit]).await?;
         }
     }
-    if !systemd::is_up(&node.unit).await {
-        note(&format!("starting {}", node.unit));
-    }
-    systemd::control(&["enable", "--now", "--quiet", &node.unit]).await?;
-    let status = membership::leader_status(&node.client().within(START_TIMEOUT).patient()).await?;
-    let cluster = hex::encode(status.cluster_id);
-    if cluster == journal.previous_cluster {
-        let message = format!("{} has started with its old data, not with {}", node.unit, node.data_dir.display());
+    systemd::enable("start", &[&node.unit]).await?;
+    let status = membership::leader_status(&node.client().within(ELECTION_TIMEOUT).patient()).await?;
+    if hex::encode(status.cluster_id) != recovery.cluster {
+        let message = format!("{} has started with its old data, not with {}", node.unit, node.dir().display());
         return Err(Failure::internal(message).hint(format!("look for overrides with: systemctl cat {}", node.unit)));
     }
-    LastRecovery { cluster: cluster.clone(), previous_cluster: journal.previous_cluster.clone() }.write()?;
-    journal.cluster = Some(cluster);
-    journal.write()?;
     Ok(node.client().status().await?)
 }
 
@@ -104,7 +114,7 @@ async fn reset_relay(status: &StatusReply) -> Result<(), Failure> {
     if member_list::is_foreign(&status.cluster_id)? {
         note(&format!("resetting {RELAY}, which remembers the old cluster"));
         systemd::control(&["stop", RELAY]).await?;
-        member_list::reassign(&status.cluster_id)?;
+        member_list::reassign(Some(&status.cluster_id))?;
     }
     // Setting the relay list starts the relay again if this fails, as on a machine whose address has changed.
     if is_in_use && let Err(failure) = systemd::control(&["start", RELAY]).await {
@@ -113,18 +123,18 @@ async fn reset_relay(status: &StatusReply) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Restarts the gateway, which stays with the cluster that it first saw. Returns false if the operator has disabled it.
-async fn start_gateway(journal: &Journal) -> Result<bool, Failure> {
-    let is_restored = journal.bundle.is_some();
-    if !is_restored && !systemd::is_in_use(GATEWAY).await {
-        return Ok(false);
+/// Restarts the gateway, which stays with the cluster that it first saw. Returns the step that starts it, if it is off.
+async fn start_gateway(notes: &Notes) -> Option<String> {
+    if notes.keeps_gateway_off() {
+        return Some(format!(
+            "reconcile the dropped payments with your applications, because a retry would now pay again. Repeat the \
+             dropped token revocations, freezes and period closes. Only then, run on every member:\n{START_GATEWAY}"
+        ));
     }
-    note(&format!("starting {GATEWAY}"));
-    if is_restored {
-        systemd::control(&["enable", "--quiet", GATEWAY]).await?;
+    if notes.restore.is_none() && !systemd::is_in_use(GATEWAY).await {
+        return Some(format!("the gateway here is off. To start it:\n{START_GATEWAY}"));
     }
-    systemd::control(&["restart", GATEWAY]).await?;
-    Ok(true)
+    systemd::tolerate(systemd::enable("restart", &[GATEWAY]).await, GATEWAY)
 }
 
 /// Drops the old cluster's relays from the list, and starts a relay here if none is left.
@@ -156,26 +166,34 @@ async fn own_address(node: &NodeClient, members: &Members) -> Result<Address, Fa
     }
 }
 
-/// Returns the member's bundle, or `None` if it has been installed already.
+/// Returns the member's bundle, or `None` if it has been installed or moved away.
 async fn write_bundle(
     node: &NodeClient,
     member: &Placement,
     path: &Path,
-    lifetime: Lifetime,
+    notes: &Notes,
+    args: &RecoverArgs,
 ) -> Result<Option<Bundle>, Failure> {
     let status = membership::leader_status(node).await?;
     if let Some(added) = membership::member(&status, &member.name) {
         if added.reachable || added.part != MemberPart::Joining {
             return Ok(None);
         }
-        if let Ok(bundle) = Bundle::read(path)
-            && bundle.member_key() == Some(added.key)
-            && bundle.address.host == member.address.host
-        {
-            return Ok(Some(bundle));
+        let is_current = |it: &Bundle| it.member_key() == Some(added.key) && it.address.host == member.address.host;
+        let bundle = Bundle::read(path).ok().filter(is_current);
+        // Adding the member again would invalidate its bundle, wherever that is by now.
+        if bundle.is_some() || notes.bundled.iter().rfind(|it| it.name == member.name) == Some(member) {
+            return Ok(bundle);
         }
     }
     note(&format!("adding {}, and writing {}", member.name, path.display()));
-    let new = NewMember { member: member.clone(), force: false, lifetime };
-    add::write_bundle(node, &new, Purpose::Add { is_learner: false }, path).await.map(Some)
+    NewFile::check(path)?;
+    let new = NewMember { member: member.clone(), force: false, lifetime: args.lifetime };
+    let mut bundle = add::add(node, &new, Purpose::Add { is_learner: false }).await?;
+    bundle.keeps_gateway_off = notes.keeps_gateway_off();
+    bundle
+        .next
+        .extend(bundle.keeps_gateway_off.then(|| format!("once the dropped payments are reconciled: {START_GATEWAY}")));
+    NewFile::reserve(path)?.write(&bundle.to_text())?;
+    Ok(Some(bundle))
 }

@@ -10,26 +10,24 @@ use raftbank_client::bodies::KeysBody;
 use raftbank_client::keys_of;
 use tokio::time::timeout;
 
-use super::journal::Journal;
-use super::local_node::LocalNode;
 use crate::commands::cluster::deployment::bundle::NewFile;
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::failure::Failure;
 use crate::output::note;
 
 /// The history of the keys needs past states, which must not prolong an outage.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub fn old_path(journal: &Journal) -> PathBuf {
-    let short_id: String = journal.previous_cluster.chars().take(8).collect();
-    journal.dir.join(format!("old-keys-{short_id}.txt"))
+pub fn old_path(dir: &Path, cluster: &str) -> PathBuf {
+    dir.join(format!("old-keys-{}.txt", super::repeat::short_id(cluster)))
 }
 
 /// Saves the old cluster's keys, if this machine's node still runs in that cluster.
-pub async fn save_old(node: &LocalNode, journal: &Journal) -> Result<(), Failure> {
-    let path = old_path(journal);
+pub async fn save_old(node: &LocalNode, dir: &Path, cluster: &str) -> Result<(), Failure> {
+    let path = old_path(dir, cluster);
     let client = node.client();
     let Ok(status) = client.status().await else { return Ok(()) };
-    if path.exists() || hex::encode(status.cluster_id) != journal.previous_cluster {
+    if path.exists() || hex::encode(status.cluster_id) != cluster {
         return Ok(());
     }
     note(&format!("saving the old keys file as {}", path.display()));

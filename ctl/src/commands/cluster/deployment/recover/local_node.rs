@@ -1,24 +1,21 @@
-//! A packaged node on this machine, and what it knows, whether it is running or stopped.
+//! Finds the packaged node to recover, and what it knows, whether it is running or stopped.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use raftbank_api::survivor::SurvivorReport;
 use raftbank_api::{NodeQuery, NodeReply, codes};
-use raftbank_backup::Staged;
-use raftbank_client::NodeClient;
+use raftbank_member::data_dir::lacks_ledger;
 use tokio::time::{Instant, sleep};
 
-use crate::commands::cluster::deployment::config::{ConfigFile, ETC};
-use crate::commands::cluster::deployment::systemd::{self, NODE};
+use crate::commands::cluster::deployment::config::ConfigFile;
+use crate::commands::cluster::deployment::job::LocalNode;
+use crate::commands::cluster::deployment::systemd::{self};
 use crate::failure::Failure;
-use crate::local::command;
 use crate::local::paths::{NodePaths, instances};
+use crate::local::{command, host, raftbankd};
 use crate::output::note;
 
-const SOCKET: &str = "/run/raftbank/raftbankd.sock";
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// In this time a node that has just started hears its peers, and one that has just lost its leader notices that.
 const SETTLE_TIME: Duration = Duration::from_millis(3_500);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -26,21 +23,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const OFFLINE_TIMEOUT: Duration = Duration::from_secs(600);
 const REPORT_BYTES_MAX: usize = 64 << 10;
 
-/// The node of `raftbankd.service`, or an instance of `raftbankd@.service`.
-#[derive(Clone, Debug)]
-pub struct LocalNode {
-    pub name: String,
-    pub unit: String,
-    pub data_dir: PathBuf,
-    paths: NodePaths,
-}
-
 /// What a node has to recover from.
 #[derive(Clone, Debug)]
 pub enum NodeState {
     NoData,
-    /// A refound was interrupted while it exchanged the directories.
-    HalfRefounded,
     /// The node or its data cannot be read, for this reason.
     Unreadable(String),
     Known(SurvivorReport),
@@ -63,11 +49,11 @@ impl LocalNode {
         if let [socket] = sockets {
             let message = format!("{} is not the socket of a node that the package runs", socket.display());
             let hint = "see runbook.md, Recover by hand";
-            let named = nodes.into_iter().find(|node| node.paths.socket == *socket);
+            let named = nodes.into_iter().find(|node| node.config.socket == *socket);
             return named.ok_or_else(|| Failure::usage(codes::NOT_INSTALLED, message).hint(hint));
         }
         if nodes.len() > 1 || sockets.len() > 1 {
-            let names = nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ");
+            let names = nodes.iter().map(Self::name).collect::<Vec<_>>().join(", ");
             return Err(Failure::usage("bad_argument", format!("choose one of this machine's nodes: {names}"))
                 .hint("add --node NAME, and name a member that still has its data"));
         }
@@ -81,23 +67,11 @@ impl LocalNode {
 
     /// Never empty.
     fn all() -> Result<Vec<Self>, Failure> {
-        let root = Path::new("/");
-        let mut nodes = Vec::new();
-        for socket in instances(root) {
-            let paths = NodePaths::of_socket(&socket, root);
-            let name = paths.instance.clone().unwrap_or_default();
-            let data_dir = paths.variable("RAFTBANKD_NODE__DATA_DIR").unwrap_or_default().into();
-            nodes.push(Self { name, unit: paths.unit.clone().unwrap_or_default(), data_dir, paths });
-        }
-        let config = ConfigFile::node(Path::new(ETC))?;
-        let socket = config.get("node", "socket").unwrap_or(SOCKET).into();
-        let plain = Self {
-            name: config.get("node", "id").unwrap_or_default().to_owned(),
-            unit: NODE.to_owned(),
-            data_dir: config.get("node", "data_dir").unwrap_or("/var/lib/raftbank").into(),
-            paths: NodePaths { socket, ..NodePaths::of_socket(Path::new(SOCKET), root) },
-        };
-        if nodes.is_empty() || !Staged::lacks_ledger(&plain.data_dir) {
+        let file = ConfigFile::node(&host::etc())?;
+        let instance = |socket: &PathBuf| Self::of(&file, NodePaths::of_socket(socket, host::root()));
+        let mut nodes: Vec<Self> = instances(host::root()).iter().map(instance).collect::<Result<_, _>>()?;
+        let plain = Self::plain(&file)?;
+        if nodes.is_empty() || plain.has_data() || plain.job()?.is_some() {
             nodes.push(plain);
         }
         Ok(nodes)
@@ -105,27 +79,11 @@ impl LocalNode {
 
     /// The name that `--node` needs on a machine with several nodes.
     pub fn instance(&self) -> Option<&str> {
-        (!instances(Path::new("/")).is_empty()).then_some(&self.name)
-    }
-
-    pub fn socket(&self) -> &Path {
-        &self.paths.socket
+        (!instances(host::root()).is_empty()).then(|| self.name())
     }
 
     pub fn is_fenced(&self) -> bool {
-        self.data_dir.join("fenced").exists()
-    }
-
-    /// A client that binds itself to whichever identity the node has at its first request.
-    pub fn client(&self) -> NodeClient {
-        NodeClient::new(self.socket(), REQUEST_TIMEOUT)
-    }
-
-    /// `raftbankd` with this node's configuration.
-    pub fn raftbankd(&self, options: &[&str]) -> Result<Command, Failure> {
-        let config = format!("--config={ETC}/raftbankd.toml");
-        let arguments = [config.as_str()].into_iter().chain(options.iter().copied());
-        Ok(command::prepare(&command::binary("raftbankd")?, arguments, &self.paths.environment).into_std())
+        self.dir().join("fenced").exists()
     }
 
     /// Asks the node, or reads its data directory if it is stopped. Neither changes anything.
@@ -134,7 +92,9 @@ impl LocalNode {
             Ok(report) => Ok(NodeState::Known(report)),
             Err(failure) if failure.code != codes::UNREACHABLE && systemd::is_up(&self.unit).await => Err(format!(
                 "{} does not answer ({}). To read its data instead, run: systemctl stop {}",
-                self.name, failure.message, self.unit
+                self.name(),
+                failure.message,
+                self.unit
             )),
             Err(_) => self.read_stopped().await,
         };
@@ -144,7 +104,7 @@ impl LocalNode {
     async fn ask_running(&self) -> Result<SurvivorReport, Failure> {
         let client = self.client();
         let uptime = Duration::from_millis(client.status().await?.uptime_ms);
-        note(&format!("asking {} what it and the other members have stored", self.name));
+        note(&format!("asking {} what it and the other members have stored", self.name()));
         let deadline = Instant::now() + SETTLE_TIME;
         let heard_at = Instant::now() + SETTLE_TIME.saturating_sub(uptime);
         loop {
@@ -161,24 +121,17 @@ impl LocalNode {
     }
 
     async fn read_stopped(&self) -> Result<NodeState, String> {
-        if Staged::is_refound_unfinished(&self.data_dir) {
-            return Ok(NodeState::HalfRefounded);
-        }
-        if Staged::lacks_ledger(&self.data_dir) {
+        if lacks_ledger(self.dir()) {
             return Ok(NodeState::NoData);
         }
-        note(&format!("reading the data of {}, and listening for the other members", self.name));
-        let mut raftbankd = self.raftbankd(&["--survivor-report"]).map_err(|failure| failure.message)?;
-        raftbankd.env("BANKCTL_PID", std::process::id().to_string());
-        let output = command::output(raftbankd.into(), OFFLINE_TIMEOUT, REPORT_BYTES_MAX).await?;
-        if output.code != Some(0) {
-            // Progress lines may come first.
-            let why = output.stderr.split_once("raftbankd: ").map_or(&*output.stderr, |(_, why)| why);
-            return Err(format!("cannot read the data of {}: {}", self.name, why.trim()));
+        note(&format!("reading the data of {}, and listening for the other members", self.name()));
+        let mut reader = self.raftbankd(&["--survivor-report".into()]).map_err(|failure| failure.message)?;
+        reader.env("BANKCTL_PID", std::process::id().to_string());
+        let output = command::output(reader.into(), OFFLINE_TIMEOUT, REPORT_BYTES_MAX).await?;
+        if let Some(failure) = raftbankd::failure(output.code, output.stdout.as_bytes(), "no_survivor") {
+            return Err(format!("cannot read the data of {}: {}", self.name(), failure.message));
         }
-        for warning in output.stderr.lines().filter(|line| line.starts_with("warning: ")) {
-            note(warning);
-        }
+        output.stderr.lines().for_each(note);
         let report = serde_json::from_str(&output.stdout);
         report.map(NodeState::Known).map_err(|error| format!("the report of raftbankd is malformed: {error}"))
     }

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use raftbank_ledger::{NodeName, VOTERS_MAX};
 
 use super::comparison::Origin;
-use super::local_node::LocalNode;
 use crate::commands::cluster::deployment::address::{Address, Placement, RELAY_PORT};
 use crate::commands::cluster::deployment::bundle::NewFile;
-use crate::commands::cluster::deployment::config::{ConfigFile, ETC};
+use crate::commands::cluster::deployment::config::ConfigFile;
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::commands::cluster::deployment::one_machine;
 use crate::commands::cluster::deployment::relays::machine;
 use crate::failure::Failure;
+use crate::local::host;
 
 const WRONG_MACHINE_HINT: &str = "name only the other members, or run this command on the machine that you meant";
 
@@ -38,7 +39,7 @@ impl Members {
             };
             is_local.push(address.is_local().await.map_err(unresolved)?);
         }
-        let members = Self::split(named, &is_local, &node.name, origin)?;
+        let members = Self::split(named, &is_local, node.name(), origin)?;
         for Placement { name, address } in &members.others {
             if address.is_loopback() {
                 one_machine::check_name(name)?;
@@ -88,7 +89,7 @@ impl Members {
 
     /// The address by which the other members reach this machine.
     pub fn own_placement(&self) -> Result<Placement, Failure> {
-        let relay = ConfigFile::relay(Path::new(ETC))?;
+        let relay = ConfigFile::relay(&host::etc())?;
         let listen = relay.get("relay", "listen").and_then(|listen| listen.parse::<Address>().ok());
         let routed = self.others.iter().find_map(|other| machine::address_towards(&other.address));
         let address = match (&self.own_address, routed) {

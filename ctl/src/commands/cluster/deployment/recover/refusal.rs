@@ -1,9 +1,9 @@
 //! Words the objections to a recovery, and what to do instead.
 
 use super::comparison::{Comparison, Condition, Objection, Place};
-use super::local_node::LocalNode;
 use super::members::{self, Members};
 use super::repeat::short_id;
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::commands::cluster::restore::shell_path;
 use crate::failure::Failure;
 
@@ -26,13 +26,20 @@ pub fn of_all(reasons: &[Failure]) -> Option<Failure> {
 }
 
 /// The message gives only the reason, so that `--force` can repeat it as a warning.
-pub fn reason(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNode, members: &Members) -> Failure {
+pub fn reason(
+    objection: &Objection<'_>,
+    comparison: &Comparison,
+    node: &LocalNode,
+    members: &Members,
+    is_cut: bool,
+) -> Failure {
     match objection {
-        Objection::Serving => {
-            Failure::usage("has_leader", format!("{} is serving as the only voter, so it needs no recovery", node.name))
-                .hint("if an earlier recovery has written bundles, install them. To add a member: bankctl cluster add")
-                .then(format!("to replace this ledger, first run: systemctl stop {}", node.unit))
-        }
+        Objection::Serving => Failure::usage(
+            "has_leader",
+            format!("{} is serving as the only voter, so it needs no recovery", node.name()),
+        )
+        .hint("if an earlier recovery has written bundles, install them. To add a member: bankctl cluster add")
+        .then(format!("to replace this ledger, first run: systemctl stop {}", node.unit)),
         Objection::Outdated(source) => {
             let message = format!(
                 "{} belongs to another cluster, and has more and later blocks than {}",
@@ -62,7 +69,7 @@ pub fn reason(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNo
             Failure::usage("already_recovered", message)
                 .hint(format!(
                     "check with bankctl status on that machine, and add this machine there: bankctl cluster add {}=ADDRESS",
-                    node.name
+                    node.name()
                 ))
                 .then("if that cluster is older than this one, stop its relay, and repeat this command")
         }
@@ -94,13 +101,13 @@ pub fn reason(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNo
         Objection::Removed => {
             let message = format!(
                 "{} was removed from the cluster, which may be running without it, and may have many more blocks",
-                node.name
+                node.name()
             );
             Failure::usage("no_survivor", message)
                 .hint("check with bankctl status on another machine, and run this command on a current member")
         }
         Objection::Fenced => {
-            let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name);
+            let message = format!("{} is fenced as an old copy or a clone, so its data is out of date", node.name());
             Failure::usage("member_fenced", message).hint(
                 "run this command on a member that is not fenced, or recover from a backup with --from-backup DIR",
             )
@@ -113,7 +120,10 @@ pub fn reason(objection: &Objection<'_>, comparison: &Comparison, node: &LocalNo
                 comparison.place.name(),
                 comparison.end.height
             );
-            Failure { next: use_instead(&source.place, node, members), ..Failure::usage("source_behind", message) }
+            let final_backup = "take a final backup first, because the restore can list only the dropped requests that \
+                                its backup has. To go without that list, add --force";
+            let next = if is_cut { vec![final_backup.to_owned()] } else { use_instead(&source.place, node, members) };
+            Failure { next, ..Failure::usage("source_behind", message) }
         }
     }
 }
@@ -123,10 +133,6 @@ fn use_instead(place: &Place, node: &LocalNode, members: &Members) -> Vec<String
     let here = members::command(node.instance(), &members.others);
     match place {
         Place::Own(_) => vec![format!("recover from this machine's data instead: {here}")],
-        Place::SetAside(_) => vec![
-            "use a backup that is at least as long, or put that data back (backup.md, If a restore is interrupted)"
-                .to_owned(),
-        ],
         Place::Backup { path } => vec![
             format!("recover from that backup instead: {here} --from-backup {}", shell_path(path)),
             "add --keys FILE with your saved keys file, which shows that the backup was not forged".to_owned(),

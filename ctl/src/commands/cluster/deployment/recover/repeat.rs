@@ -4,60 +4,29 @@
 //! So the machine remembers the cluster that its last recovery has made, and replaces that cluster only if `--again`
 //! names it. The earlier command cannot have contained that id.
 
-use std::path::{Path, PathBuf};
+use raftbank_member::history;
+use raftbank_member::job::Recovery;
 
-use raftbank_os::write::{Owner, replace_private};
-use serde::{Deserialize, Serialize};
-
-use super::journal::Journal;
 use super::local_node::NodeState;
-use crate::commands::cluster::deployment::bundle::unwritable;
-use crate::commands::cluster::deployment::config::ETC;
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::failure::Failure;
-use crate::local::files::{self, FileError};
+use crate::files;
 
 /// As many digits of a cluster id as the names of the keys files have.
 const SHORT_ID_DIGITS: usize = 8;
 
-/// The last recovery on this machine that has made a cluster. Unlike the journal, it is never removed.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct LastRecovery {
-    pub cluster: String,
-    pub previous_cluster: String,
-}
-
-impl LastRecovery {
-    fn path() -> PathBuf {
-        Path::new(ETC).join("last-recovery")
-    }
-
-    pub fn read() -> Result<Option<Self>, Failure> {
-        let path = Self::path();
-        let why = match files::text(&path).map(|text| serde_json::from_str(&text)) {
-            Ok(Ok(last)) => return Ok(Some(last)),
-            Err(FileError::Missing(_)) => return Ok(None),
-            Ok(Err(_)) => format!("{} is damaged", path.display()),
-            Err(error) => error.to_string(),
-        };
-        Err(Failure::usage("bad_config", why)
-            .hint("this machine has recovered before. If the cluster that it made is lost too, delete that file"))
-    }
-
-    /// Returns once the record is durable.
-    pub fn write(&self) -> Result<(), Failure> {
-        let path = Self::path();
-        let text = serde_json::to_vec(self).map_err(|error| unwritable(&path, &error.into()))?;
-        replace_private(&path, &text, Owner::Writer).map_err(|error| unwritable(&path, &error))
-    }
+/// The last recovery on this machine that has made a cluster.
+pub fn last_recovery(node: &LocalNode) -> Result<Option<Recovery>, Failure> {
+    history::last_recovery(&node.config).map_err(|error| {
+        files::unreadable(&history::recovery_file(&node.config), &error)
+            .hint("this machine has recovered before. If the cluster that it made is lost too, delete that file")
+    })
 }
 
 /// The cluster that an earlier recovery on this machine has made, unless the machine has joined another one since. Data
 /// that is missing or unreadable proves nothing, because its disk may not be mounted after a reboot.
-pub fn earlier_cluster(unfinished: Option<&Journal>, last: Option<LastRecovery>, state: &NodeState) -> Option<String> {
-    let of_journal = unfinished.and_then(|journal| {
-        Some(LastRecovery { cluster: journal.new_cluster(state)?, previous_cluster: journal.previous_cluster.clone() })
-    });
-    let LastRecovery { cluster, previous_cluster } = of_journal.or(last)?;
+pub fn earlier_cluster(last: Option<Recovery>, state: &NodeState) -> Option<String> {
+    let Recovery { cluster, previous_cluster, .. } = last?;
     let has_moved_on = state.cluster().is_some_and(|own| own != cluster && own != previous_cluster);
     (!has_moved_on).then_some(cluster)
 }
@@ -103,36 +72,22 @@ mod tests {
         NodeState::Known(SurvivorReport { cluster_id: [cluster; 32], ..SurvivorReport::default() })
     }
 
-    /// A recovery of cluster 1.
-    fn journal(new_cluster: Option<u8>) -> Journal {
-        let mut journal = Journal::default();
-        journal.previous_cluster = id(1);
-        journal.cluster = new_cluster.map(id);
-        journal
-    }
-
-    fn last(previous: u8, cluster: u8) -> Option<LastRecovery> {
-        Some(LastRecovery { cluster: id(cluster), previous_cluster: id(previous) })
+    fn last(previous: u8, cluster: u8) -> Option<Recovery> {
+        Some(Recovery { cluster: id(cluster), previous_cluster: id(previous), ..Recovery::default() })
     }
 
     #[test]
-    fn recovery_that_has_made_a_cluster_is_remembered_wherever_it_was_interrupted() {
+    fn recovery_that_has_made_a_cluster_is_remembered_whatever_its_data_shows() {
         let unreadable = NodeState::Unreadable("it is starting".to_owned());
         for state in [cut_off(2), cut_off(1), NodeState::NoData, unreadable] {
-            assert_eq!(earlier_cluster(Some(&journal(Some(2))), None, &state), Some(id(2)), "{state:?}");
-            assert_eq!(earlier_cluster(None, last(1, 2), &state), Some(id(2)), "it has finished: {state:?}");
+            assert_eq!(earlier_cluster(last(1, 2), &state), Some(id(2)), "{state:?}");
         }
-        let unrecorded = journal(None);
-        assert_eq!(earlier_cluster(Some(&unrecorded), None, &cut_off(2)), Some(id(2)), "members were added by hand");
-        assert_eq!(earlier_cluster(Some(&unrecorded), last(0, 1), &cut_off(1)), Some(id(1)), "it is a second one");
     }
 
     #[test]
     fn first_recovery_of_a_cluster_on_this_machine_is_no_repeat() {
-        assert_eq!(earlier_cluster(None, None, &cut_off(1)), None);
-        assert_eq!(earlier_cluster(Some(&journal(None)), None, &cut_off(1)), None, "nothing has changed yet");
-        assert_eq!(earlier_cluster(Some(&journal(None)), None, &NodeState::NoData), None);
-        assert_eq!(earlier_cluster(None, last(1, 2), &cut_off(3)), None, "it has joined another cluster since");
+        assert_eq!(earlier_cluster(None, &cut_off(1)), None);
+        assert_eq!(earlier_cluster(last(1, 2), &cut_off(3)), None, "it has joined another cluster since");
     }
 
     #[test]

@@ -2,15 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use raftbank_api::StatusReply;
+use raftbank_api::{StatusReply, When};
 use raftbank_client::words::listed;
 use raftbank_client::{NodeClient, when};
+use raftbank_member::job::{Made, Recovery};
 use serde_json::{Value, json};
 
 use super::comparison::{Comparison, Condition, Origin, Place, Source};
-use super::journal::Journal;
 use super::keys_files;
 use super::members::Members;
+use super::notes::Notes;
 use crate::commands::cluster::deployment::address::Placement;
 use crate::commands::cluster::deployment::bundle::Bundle;
 use crate::commands::cluster::deployment::copy;
@@ -22,19 +23,14 @@ const LINE_WIDTH: usize = 79;
 /// The new cluster, and the files that were written for it.
 pub struct Recovered<'a> {
     pub status: &'a StatusReply,
-    pub journal: &'a Journal,
+    pub made: &'a Made,
+    pub recovery: &'a Recovery,
+    pub notes: &'a Notes,
     pub keys: PathBuf,
     /// Those that are not installed yet.
     pub bundles: Vec<(PathBuf, Bundle)>,
-    /// The members that an earlier run has added, and this one does not name.
-    pub unnamed: Vec<String>,
-    pub has_gateway: bool,
-}
-
-impl Recovered<'_> {
-    pub fn cluster(&self) -> String {
-        hex::encode(self.status.cluster_id)
-    }
+    /// The members that an earlier run has added, and whose bundles are not here.
+    pub awaited: Vec<String>,
 }
 
 /// The chosen source, and then the others.
@@ -70,7 +66,6 @@ pub fn show_sources(out: Out, comparison: &Comparison) {
         let name = match &source.place {
             Place::Own(name) => format!("{name}, on this machine"),
             Place::Peer(name) => name.clone(),
-            Place::SetAside(name) => format!("{name}, set aside on this machine"),
             Place::Backup { path } => path.display().to_string(),
         };
         rows.push([height, time, state(&source, comparison).to_owned(), name]);
@@ -78,15 +73,18 @@ pub fn show_sources(out: Out, comparison: &Comparison) {
     out.tell(&format!("\n{}\n", table([">HEIGHT", "LAST BLOCK", "STATE", "SOURCE"], rows)));
 }
 
-pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
+pub fn show_plan(out: Out, comparison: &Comparison, members: &Members, cut: Option<When>, warnings: &[String]) {
     let own = &members.own_name;
     let mut lines = vec![
         format!("{own} becomes the only member of a new cluster, with a new cluster id."),
-        format!("It keeps the ledger up to {}.", block(comparison.end.height, comparison.end.time_ms)),
+        format!(
+            "It keeps the ledger up to {}.",
+            cut.map_or_else(|| block(comparison.end.height, comparison.end.time_ms), restore_point)
+        ),
         "Any later payment or token revocation is lost, even if it was acknowledged.".to_owned(),
     ];
     lines.push("First take the old cluster's machines out of the load balancer.\nThe plan:".to_owned());
-    lines.extend(plan(comparison, members).iter().map(|step| format!("  - {step}")));
+    lines.extend(plan(comparison, members, cut).iter().map(|step| format!("  - {step}")));
     out.tell(&wrap(&lines.join("\n")));
     show_warnings(warnings);
     // It comes last, because the question is about it.
@@ -106,16 +104,16 @@ pub fn show_warnings(warnings: &[String]) {
     }
 }
 
-fn plan(comparison: &Comparison, members: &Members) -> Vec<String> {
+fn plan(comparison: &Comparison, members: &Members, cut: Option<When>) -> Vec<String> {
     let own = &members.own_name;
     let mut steps = vec![
         match comparison.origin() {
             Origin::Member => format!("stop {own}, and give it a new identity. Its old data directory is kept"),
             Origin::Backup => {
-                format!("set any old member here aside, and restore {} as {own}", comparison.place.name())
+                format!("restore {} as {own}, and set any old member here aside", comparison.place.name())
             }
         },
-        format!("start {own}, a relay and the gateway"),
+        format!("start {own} and a relay, and {} the gateway", if cut.is_some() { "disable" } else { "start" }),
     ];
     steps.push("save the new keys file".to_owned());
     for Placement { name, address } in &members.others {
@@ -125,6 +123,15 @@ fn plan(comparison: &Comparison, members: &Members) -> Vec<String> {
     steps
 }
 
+/// The end of a restore to an earlier point.
+pub fn restore_point(cut: When) -> String {
+    match cut {
+        When::Time(time_ms) => when::utc(time_ms),
+        When::Height(height) => block(height, None),
+        When::Day(_) => unreachable!("a day was turned into a time"),
+    }
+}
+
 fn block(height: u64, time_ms: Option<u64>) -> String {
     match time_ms {
         Some(time_ms) => format!("block {height}, made at {}", when::local(time_ms)),
@@ -132,7 +139,7 @@ fn block(height: u64, time_ms: Option<u64>) -> String {
     }
 }
 
-pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warnings: &[String]) {
+pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, cut: Option<When>, warnings: &[String]) {
     let mut sources = Vec::new();
     for source in all_sources(comparison) {
         let mut row = json!({
@@ -142,7 +149,7 @@ pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warni
             "time_ms": source.end.and_then(|end| end.time_ms),
         });
         match &source.place {
-            Place::Own(name) | Place::Peer(name) | Place::SetAside(name) => row["member"] = name.as_str().into(),
+            Place::Own(name) | Place::Peer(name) => row["member"] = name.as_str().into(),
             Place::Backup { path } => row["backup"] = path.to_string_lossy().into(),
         }
         sources.push(row);
@@ -150,23 +157,21 @@ pub fn print_dry_run(out: Out, comparison: &Comparison, members: &Members, warni
     let object = json!({
         "dry_run": true, "id": members.own_name, "previous_cluster_id": hex::encode(comparison.cluster_id),
         "height": comparison.end.height, "time_ms": comparison.end.time_ms, "sources": sources,
-        "unreachable": comparison.silent, "plan": plan(comparison, members), "warnings": warnings,
+        "unreachable": comparison.silent, "plan": plan(comparison, members, cut), "warnings": warnings,
     });
     out.result(object, || "dry run: nothing was changed".to_owned());
 }
 
 /// The dry run of a recovery that is past its change of identity.
-pub fn print_unfinished(out: Out, journal: &Journal) {
-    let step = format!("finish the interrupted recovery, which keeps its new identity: {}", journal.command);
-    let object = json!({
-        "dry_run": true, "previous_cluster_id": journal.previous_cluster, "height": journal.height,
-        "time_ms": journal.time_ms, "plan": [step],
+pub fn print_unfinished(out: Out, command: &str) {
+    let step = format!("finish the interrupted recovery, which keeps its new identity: {command}");
+    out.result(json!({ "dry_run": true, "plan": [step] }), || {
+        format!("The plan: {step}\ndry run: nothing was changed")
     });
-    out.result(object, || format!("The plan: {step}\ndry run: nothing was changed"));
 }
 
 pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<String> {
-    let Recovered { journal, bundles, has_gateway, unnamed, .. } = recovered;
+    let Recovered { made, recovery, notes, bundles, awaited, .. } = recovered;
     let mut next = Vec::new();
     for (index, (path, bundle)) in bundles.iter().enumerate() {
         let file = short_path(path);
@@ -184,15 +189,16 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
             next.extend(copy::advice(node, bundle, &install).await);
         }
     }
-    for name in unnamed {
-        next.push(format!("{name} was added earlier. If you no longer want it:\nbankctl member remove {name}"));
+    for name in awaited {
+        next.push(format!(
+            "install the bundle that an earlier run wrote for {name}. If it is lost, run bankctl cluster add \
+             {name}=ADDRESS. If you no longer want {name}:\nbankctl member remove {name}"
+        ));
     }
     if bundles.is_empty() && recovered.status.members.len() == 1 {
         next.push("add voters, because any failure now stops payments:\nbankctl cluster add NAME=ADDRESS".to_owned());
     }
-    if !has_gateway {
-        next.push("the gateway here is off. To start it:\nsystemctl enable --now raftbank-httpd".to_owned());
-    } else if journal.bundle.is_some() && journal.is_blank_machine() {
+    if notes.restore.is_some() && made.old_data.is_none() {
         next.push("put back your httpd.toml and certificates, and restart raftbank-httpd".to_owned());
     }
     let keys = short_path(&recovered.keys);
@@ -200,14 +206,14 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
         format!(
             "put the new cluster id into the load balancer's health check and the clients' `cluster` option, and \
              restart the clients:\n{}",
-            recovered.cluster()
+            recovery.cluster
         ),
         "on each old machine that you do not reuse, run:\nsystemctl disable --now raftbankd raftbank-relayd raftbank-httpd"
             .to_owned(),
         format!(
             "tell the owners of your applications that everything after block {} is lost, also token revocations and \
              freezes",
-            journal.height
+            recovery.height
         ),
         format!(
             "once all members vote, update the keys file, and send it to everyone who verifies receipts or runs a \
@@ -215,7 +221,7 @@ pub async fn next_steps(node: &NodeClient, recovered: &Recovered<'_>) -> Vec<Str
         ),
         "copy the new backup off-site, and keep the old backups".to_owned(),
     ]);
-    let old_keys = keys_files::old_path(journal);
+    let old_keys = keys_files::old_path(&notes.dir, &recovery.previous_cluster);
     next.push(if old_keys.exists() {
         format!("keep {}, which verifies old receipts", short_path(&old_keys))
     } else {
@@ -245,29 +251,30 @@ fn wrap(text: &str) -> String {
 }
 
 pub fn print(out: Out, recovered: &Recovered<'_>, next: &[String]) {
-    let Recovered { status, journal, keys, bundles, .. } = recovered;
-    let cluster = recovered.cluster();
+    let Recovered { status, made, recovery, notes, keys, bundles, .. } = recovered;
+    let Recovery { cluster, previous_cluster, height, time_ms } = recovery;
     let member = |(path, bundle): &(PathBuf, Bundle)| {
         let path = path.to_string_lossy();
         json!({ "id": bundle.node, "address": bundle.address, "bundle": path, "expires": bundle.expires() })
     };
     let mut object = json!({
-        "dry_run": false, "id": status.node, "cluster_id": cluster, "previous_cluster_id": journal.previous_cluster,
-        "height": journal.height, "time_ms": journal.time_ms, "keys": keys.to_string_lossy(),
-        "old_data": journal.old_data.as_deref().map(|dir| dir.to_string_lossy()),
+        "dry_run": false, "id": status.node, "cluster_id": cluster, "previous_cluster_id": previous_cluster,
+        "height": height, "time_ms": time_ms, "keys": keys.to_string_lossy(),
+        "old_data": made.old_data.as_deref().map(|dir| dir.to_string_lossy()),
         "members": bundles.iter().map(member).collect::<Value>(), "next": next,
     });
-    if let Some(report) = &journal.restore_report {
-        object["restore"] = report.clone();
+    if notes.restore.is_some() {
+        object["restore"] = made.json.clone();
     }
     out.result(object, || {
+        let state = if notes.keeps_gateway_off() { "its gateway is off" } else { "takes payments" };
         let mut lines = vec![
-            format!("\n{} leads a new cluster, and takes payments.", status.leader.as_ref().unwrap_or(&status.node)),
+            format!("\n{} leads a new cluster, and {state}.", status.leader.as_ref().unwrap_or(&status.node)),
             format!("cluster    {cluster}"),
-            format!("kept       up to {}", block(journal.height, journal.time_ms)),
+            format!("kept       up to {}", block(*height, Some(*time_ms))),
             format!("keys file  {}", keys.display()),
         ];
-        lines.extend(journal.old_data.iter().map(|dir| format!("old data   {}", dir.display())));
+        lines.extend(made.old_data.iter().map(|dir| format!("old data   {}", dir.display())));
         format!("{}\n{}", lines.join("\n"), wrap(&crate::commands::cluster::deployment::next_steps(next)))
     });
 }

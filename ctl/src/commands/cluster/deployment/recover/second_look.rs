@@ -6,7 +6,8 @@
 
 use raftbank_client::words::listed;
 
-use super::local_node::{LocalNode, NodeState};
+use super::local_node::NodeState;
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::failure::Failure;
 
 /// The other members that this machine hears.

@@ -1,28 +1,18 @@
 //! Finds the members and the backups that the ledger could be recovered from.
 
-use raftbank_api::relay_problem::RelayRefusal;
-use std::path::Path;
-
-use raftbank_api::relay_problem::{RelayProblem, is_delisted};
+use raftbank_api::relay_problem::{RelayProblem, RelayRefusal, is_delisted};
 use raftbank_api::survivor::SurvivorReport;
 
 use super::comparison::{Comparison, Condition, OldCluster, Place, Source};
-use super::journal::Journal;
-use super::local_node::{LocalNode, NodeState};
+use super::local_node::NodeState;
 use super::{RecoverArgs, backups};
-use crate::commands::cluster::deployment::config::ETC;
+use crate::commands::cluster::deployment::job::LocalNode;
 use crate::failure::Failure;
-use crate::local::recovery::unfinished_recovery;
 
 const USE_ANOTHER: &str = "run this command on another member, or recover from a backup with --from-backup DIR";
 
 /// Fails if the chosen source, or a backup that the operator has named, cannot be read.
-pub async fn gather(
-    args: &RecoverArgs,
-    node: &LocalNode,
-    state: &NodeState,
-    earlier: Option<&Journal>,
-) -> Result<Comparison, Failure> {
+pub async fn gather(args: &RecoverArgs, node: &LocalNode, state: &NodeState) -> Result<Comparison, Failure> {
     let mut others = Vec::new();
     let mut old_cluster = vec![OldCluster::Unknown];
     if let NodeState::Known(report) = state {
@@ -30,12 +20,12 @@ pub async fn gather(
         old_cluster = old_cluster_in(report);
     }
     others.extend(backups::find(args.from_backup.iter().chain(&args.backups))?);
-    let own = member(Place::Own(node.name.clone()), node, state);
+    let own = member(Place::Own(node.name().to_owned()), node, state);
     let chosen = match &args.from_backup {
         Some(root) => {
-            let backup = backups::choose(root, args.keys.as_deref())?;
+            let backup = backups::choose(root, args.options.keys.as_deref())?;
             others.retain(|source| *source != backup);
-            if let Some(own) = own.or_else(|| earlier.and_then(Journal::set_aside_member)) {
+            if let Some(own) = own {
                 others.insert(0, own);
             }
             Some(backup)
@@ -44,11 +34,8 @@ pub async fn gather(
     };
     match chosen {
         Some(Source { place, condition, cluster_id: Some(cluster_id), end: Some(end) }) => {
-            let silent = match (&place, earlier.and_then(|journal| journal.silent_members(state, cluster_id))) {
-                (Place::Backup { .. }, Some(silent)) => silent,
-                (Place::Backup { path }, None) => silent(&node.name, state, cluster_id, backups::voters(path)?),
-                _ => silent(&node.name, state, cluster_id, Vec::new()),
-            };
+            let voters = if let Place::Backup { path } = &place { backups::voters(path)? } else { Vec::new() };
+            let silent = silent(node.name(), state, cluster_id, voters);
             let is_fenced = condition == Condition::Fenced;
             Ok(Comparison { place, is_fenced, cluster_id, end, others, old_cluster, silent })
         }
@@ -60,10 +47,10 @@ pub async fn gather(
 }
 
 fn no_ledger(node: &LocalNode) -> Failure {
-    let dir = node.data_dir.display();
+    let dir = node.dir().display();
     let failure = Failure::usage("no_survivor", format!("this machine has no ledger in {dir}"));
-    match unfinished_recovery(Path::new(ETC)) {
-        Some(remedy) => failure.hint(format!("a restore has begun here: {remedy}")),
+    match node.job().ok().flatten() {
+        Some(job) => failure.hint(format!("{}: {}", job.problem(), job.remedy(node.dir()))),
         None => failure
             .hint(format!("if it had one, check that its disk is mounted: findmnt -T {dir}"))
             .then(format!("otherwise, {USE_ANOTHER}")),
@@ -83,7 +70,7 @@ fn silent(own_name: &str, state: &NodeState, cluster_id: [u8; 32], mut voters: V
         }
         NodeState::Unreadable(_) => voters.retain(|name| name != own_name),
         // A blank machine has a name in its configuration too, but the member with that name may run elsewhere.
-        NodeState::NoData | NodeState::HalfRefounded => {}
+        NodeState::NoData => {}
     }
     voters.sort();
     voters
@@ -118,7 +105,7 @@ async fn peers(node: &LocalNode, report: &SurvivorReport) -> Result<Vec<Source>,
     let mut sources = Vec::new();
     for peer in &report.peers {
         let place = Place::Peer(peer.name.clone());
-        if let Some(sibling) = siblings.iter().find(|sibling| sibling.name == peer.name && !peer.is_reachable)
+        if let Some(sibling) = siblings.iter().find(|sibling| sibling.name() == peer.name && !peer.is_reachable)
             && let Some(source) = member(place.clone(), sibling, &sibling.look().await)
         {
             sources.push(source);
@@ -144,7 +131,7 @@ fn member(place: Place, node: &LocalNode, state: &NodeState) -> Option<Source> {
             Some(Source { place, condition, cluster_id: Some(report.cluster_id), end: Some(report.end) })
         }
         NodeState::Unreadable(why) => Some(Source::unreadable(place, why.clone())),
-        NodeState::NoData | NodeState::HalfRefounded => None,
+        NodeState::NoData => None,
     }
 }
 

@@ -1,9 +1,9 @@
 //! Reads, probes and changes the cluster's relay list through a node.
 
-use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use std::time::Duration;
 
-use raftbank_api::relay_list::{ListedRelay, MOVING, RELAYS_CHANGED, RelayList, RelaysReply, SEEDS_MAX, command};
+use raftbank_api::relay_list::{ListedRelay, MOVING, RELAYS_CHANGED, RelayList, RelaysReply};
+use raftbank_api::relay_problem::{Reason, RelayRefusal};
 use raftbank_api::{FailKind, Finding, MemberPart, NodeReply, RelayListRequest, StatusReply};
 use raftbank_client::NodeClient;
 use raftbank_wire::dial::Dialer;
@@ -105,22 +105,6 @@ impl Cluster {
         let members = self.status.members.iter().filter(|member| member.reachable == reachable);
         let installed = members.filter(|member| reachable || member.part != MemberPart::Joining);
         installed.filter(|member| self.relays.behind.contains(&member.id)).map(|member| member.id.as_str()).collect()
-    }
-
-    /// The step for running members that do not follow the list. They take three relays: the newest of the members'.
-    pub fn advice_for_stragglers(&self) -> Option<String> {
-        let old = self.behind(true);
-        if old.is_empty() {
-            return None;
-        }
-        let current =
-            self.listed().iter().filter(|relay| relay.member.as_ref().is_none_or(|name| self.is_member(name)));
-        let current: Vec<&str> = current.map(|relay| relay.address.as_str()).collect();
-        let who = old.join(", ");
-        Some(format!(
-            "{who} did not take the relay list. Run on each in turn once the relays are running: {}",
-            command(current[current.len().saturating_sub(SEEDS_MAX)..].iter().copied())
-        ))
     }
 }
 

@@ -10,14 +10,15 @@ use raftbank_wire::frame::ADMISSION_BYTES_MAX;
 use raftbank_wire::hello;
 
 use crate::commands::cluster::deployment::bundle::unwritable;
-use crate::commands::cluster::deployment::config::{ConfigFile, ETC};
+use crate::commands::cluster::deployment::config::ConfigFile;
 use crate::commands::cluster::deployment::systemd::{self, RELAY};
 use crate::failure::Failure;
+use crate::local::host;
 use crate::output::note;
 
 /// Whether the relay remembers another cluster than this one, or its configuration admits only another.
 pub fn is_foreign(cluster_id: &[u8; 32]) -> Result<bool, Failure> {
-    let config = ConfigFile::relay(Path::new(ETC))?;
+    let config = ConfigFile::relay(&host::etc())?;
     if pinned_cluster(&config).is_some_and(|pinned| !pinned.eq_ignore_ascii_case(&hex::encode(cluster_id))) {
         return Ok(true);
     }
@@ -31,11 +32,11 @@ pub fn is_foreign(cluster_id: &[u8; 32]) -> Result<bool, Failure> {
     Ok(hello::parse::<ClusterInfo>(&bytes).is_ok_and(|stored| stored.cluster_id != *cluster_id))
 }
 
-/// Frees the stopped relay for this cluster.
-pub fn reassign(cluster_id: &[u8; 32]) -> Result<(), Failure> {
-    let mut config = ConfigFile::relay(Path::new(ETC))?;
+/// Frees the stopped relay for this cluster, or for one whose id is not known yet.
+pub fn reassign(cluster_id: Option<&[u8; 32]>) -> Result<(), Failure> {
+    let mut config = ConfigFile::relay(&host::etc())?;
     if pinned_cluster(&config).is_some() {
-        config.set("relay", "cluster", hex::encode(cluster_id))?;
+        config.set("relay", "cluster", cluster_id.map(hex::encode).unwrap_or_default())?;
         config.write()?;
     }
     delete().map(drop)
@@ -61,8 +62,8 @@ fn path(config: &ConfigFile) -> Option<PathBuf> {
 }
 
 /// Deletes the stopped relay's file, and returns whether there was one.
-pub fn delete() -> Result<bool, Failure> {
-    let Some(path) = path(&ConfigFile::relay(Path::new(ETC))?) else { return Ok(false) };
+fn delete() -> Result<bool, Failure> {
+    let Some(path) = path(&ConfigFile::relay(&host::etc())?) else { return Ok(false) };
     match std::fs::remove_file(&path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

@@ -1,18 +1,15 @@
-//! Keeps enough relays while members are added, installed and removed.
+//! Changes the relay list when members are added and removed.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raftbank_api::MemberPart;
-use raftbank_api::relay_list::{ListedRelay, RELAYS_CHANGED, command, is_loopback, needed};
+use raftbank_api::relay_list::{ListedRelay, RELAYS_CHANGED, command, is_loopback};
 use raftbank_client::NodeClient;
 use tokio::time::{Instant, sleep};
 
 use super::list::{self, Cluster};
-use super::placement::{self, Arrival};
-use super::{STOP_RELAY, machine};
+use super::{STOP_RELAY, machine, placement};
 use crate::commands::cluster::deployment::address::{Address, Placement};
-use crate::commands::cluster::deployment::bundle::Bundle;
 use crate::failure::Failure;
 use crate::output::note;
 
@@ -60,94 +57,71 @@ async fn start_first_relay(node: &NodeClient, cluster: &Cluster, new_member: &Ad
     Err(Failure { next, ..Failure::usage("no_relay", "no relay works, so a new member could not join") })
 }
 
-/// Updates the list for a member that was added. Returns the result, and the step for members that did not take it.
-pub async fn enlist(node: &NodeClient, arrival: Arrival<'_>) -> Result<(Cluster, Option<String>), Failure> {
+/// The list for the cluster's members, of which one `arrives` and one `leaves`.
+fn in_step(cluster: &Cluster, arrives: Option<&Placement>, leaves: Option<&str>) -> Vec<ListedRelay> {
+    let staying = cluster.status.members.iter().filter(|member| Some(member.id.as_str()) != leaves);
+    let names: Vec<&str> = staying.map(|member| member.id.as_str()).collect();
+    let voters = cluster.status.members.iter().filter(|member| member.part != MemberPart::Learner).count();
+    placement::in_step(&cluster.relays, &names, voters, arrives)
+}
+
+/// Brings the list in step with the members, of which one `arrives` and one `leaves`.
+pub async fn update(node: &NodeClient, arrives: Option<&Placement>, leaves: Option<&str>) -> Result<Cluster, Failure> {
     let mut attempts = 1;
     loop {
         let cluster = Cluster::read(node).await?;
-        let relays = place(&cluster, arrival);
+        let relays = in_step(&cluster, arrives, leaves);
         // Only a list that was set retires the relay of a former member.
-        let is_retired = |relay: &ListedRelay| relay.member.as_ref().is_some_and(|name| !cluster.is_member(name));
-        if relays == cluster.listed() && (cluster.relays.list.version > 0 || !relays.iter().any(is_retired)) {
-            return Ok((cluster, None));
+        let is_former = |relay: &ListedRelay| relay.member.as_deref().is_some_and(|name| !cluster.is_member(name));
+        if relays == cluster.listed() && (cluster.relays.list.version > 0 || !relays.iter().any(is_former)) {
+            return Ok(cluster);
         }
-        let is_moved = !relays.iter().map(|relay| relay.address.as_str()).eq(list::addresses(&cluster.relays.list));
         match cluster.set(node, relays).await {
             Err(failure) if failure.code == RELAYS_CHANGED && attempts < ATTEMPTS_MAX => attempts += 1,
-            Err(failure) => return Err(failure),
-            Ok(cluster) => {
-                let advice = if is_moved { cluster.advice_for_stragglers() } else { None };
-                return Ok((cluster, advice));
-            }
+            result => return result,
         }
     }
 }
 
-/// Catches up with what has happened since a bundle was written: lists its relay if that was dropped, and starts one if
-/// the cluster has too few by now. Returns whether it started one.
-pub async fn installed(node: &NodeClient, bundle: &Bundle, is_behind_nat: bool) -> Result<bool, Failure> {
-    let has_list = |cluster: &Cluster| cluster.status.members.len() > cluster.relays.behind.len() + 1;
-    let member = Placement { name: bundle.node.clone(), address: bundle.address.clone() };
-    let arrival = Arrival { member: &member, replaces: None, has_relay: bundle.runs_relay() };
-    let own = bundle.address.to_string();
-    let is_in = |relays: &[ListedRelay]| relays.iter().any(|relay| relay.address == own);
-    let is_missing = |cluster: &Cluster| !is_in(cluster.listed()) && is_in(&place(cluster, arrival));
-    let cluster = wait(node, |cluster| has_list(cluster) && !is_missing(cluster)).await?;
-    // Without a peer's report, a change would overwrite a list that this node has not seen.
-    if !has_list(&cluster) || !is_missing(&cluster) {
-        return Ok(false);
+/// Runs the `removal` of a member, and then takes its relay off the list. Also returns the advice for its machine, if it
+/// has a relay.
+pub async fn follow_removal<T>(
+    node: &NodeClient,
+    name: &str,
+    removal: impl Future<Output = Result<T, Failure>>,
+) -> Result<(T, Option<String>), Failure> {
+    let has_relay = |relays: &[ListedRelay]| relays.iter().any(|relay| relay.member.as_deref() == Some(name));
+    let mut cluster = Cluster::read(node).await?;
+    if !has_relay(cluster.listed()) {
+        return Ok((removal.await?, None));
     }
-    if !bundle.runs_relay() {
-        machine::start_relay(bundle.address.listen_socket(is_behind_nat)).await?;
-    }
-    let (_, advice) = enlist(node, Arrival { has_relay: true, ..arrival }).await?;
-    if let Some(advice) = &advice {
-        note(advice);
-    }
-    Ok(!bundle.runs_relay())
-}
-
-/// Prepares the removal of a member, and returns the advice for afterwards if its machine has a relay.
-///
-/// `has_standby`: a learner is about to take over the member's vote.
-pub async fn before_removal(node: &NodeClient, name: &str, has_standby: bool) -> Result<Option<String>, Failure> {
-    let cluster = Cluster::read(node).await?;
-    let relays = cluster.listed().to_vec();
-    if !cluster.is_member(name) || !relays.iter().any(|relay| relay.member.as_deref() == Some(name)) {
-        return Ok(None);
-    }
-    let advice = advice_on_removal(&cluster, name, has_standby);
     // Only a list that was set retires the relay of a former member.
     if cluster.relays.list.version == 0 {
-        cluster.set(node, relays).await?;
+        let relays = cluster.listed().to_vec();
+        cluster = cluster.set(node, relays).await?;
     }
-    Ok(Some(advice))
-}
-
-/// Says whether the cluster can do without the relay of the member that leaves.
-fn advice_on_removal(cluster: &Cluster, name: &str, has_standby: bool) -> String {
-    let stays = |relay: &ListedRelay| relay.member.as_ref().is_none_or(|id| id != name && cluster.is_member(id));
-    let left: Vec<_> = cluster.listed().iter().filter(|relay| stays(relay) && cluster.is_up(&relay.address)).collect();
-    let machines: BTreeSet<&str> = left.iter().map(|relay| placement::machine(relay)).collect();
-    let voters = cluster.status.members.iter().filter(|other| other.id != name && other.part != MemberPart::Learner);
-    if machines.len() >= needed(voters.count() + usize::from(has_standby)) {
+    let removed = removal.await?;
+    // A node that is removed can no longer pass a list on. Its relay is retired, and leaves with the next change.
+    if cluster.status.node != name
+        && let Err(failure) = update(node, None, Some(name)).await
+    {
+        note(&format!("warning: the relay of {name} is still listed: {}", failure.message));
+    }
+    let advice = if has_relay(&in_step(&cluster, None, Some(name))) {
+        let others = cluster.listed().iter().filter(|relay| relay.member.as_deref() != Some(name));
+        format!(
+            "the cluster has too few relays without the relay of {name}. Before you retire its machine, run this on a \
+             member without a relay, with that member's address: {} ADDRESS",
+            command(others.map(|relay| relay.address.as_str()).filter(|address| cluster.is_up(address)))
+        )
+    } else {
         // This node's connections do not show what the others can reach.
         format!(
             "the relay of {name} is no longer needed, unless bankctl status on a member says that a node may still \
              depend on it; on its machine: {STOP_RELAY}"
         )
-    } else {
-        format!(
-            "the cluster has too few relays without the relay of {name}. Before you retire its machine, run this on a \
-             member without a relay, with that member's address: {} ADDRESS",
-            command(left.iter().map(|relay| relay.address.as_str()))
-        )
-    }
-}
-
-fn place(cluster: &Cluster, arrival: Arrival<'_>) -> Vec<ListedRelay> {
-    let members: Vec<_> = cluster.status.members.iter().map(|member| (member.id.as_str(), member.part)).collect();
-    placement::place(&cluster.relays, &members, arrival)
+    };
+    Ok((removed, Some(advice)))
 }
 
 /// Returns the cluster once it is ready, or as it is after [`CONNECT_WAIT`].

@@ -8,7 +8,7 @@ pub mod placement;
 mod probes;
 
 use clap::Args;
-use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, SEEDS_MAX, command, needed};
+use raftbank_api::relay_list::{LISTED_MAX, ListedRelay, command, needed};
 use raftbank_api::{MemberPart, codes};
 use raftbank_client::NodeClient;
 use serde_json::json;
@@ -151,9 +151,6 @@ fn is_own_relay_unused(cluster: &Cluster) -> bool {
 
 /// A node that is stopped can only be given addresses in its configuration.
 async fn configure_only(mut file: ConfigFile, relays: &[Address], force: bool) -> Result<String, Failure> {
-    if relays.len() > SEEDS_MAX {
-        return Err(Failure::usage("bad_relay", "more than three relays need a running node"));
-    }
     let mut probes = Probes::run(None, relays).await?;
     probes.choose_relay_to_start(&local(relays).await).await;
     probes.check_working(None, force)?;
@@ -192,19 +189,19 @@ fn configure(file: &mut ConfigFile, cluster: &Cluster, relays: &[Address], is_di
     let mut pinned = file.pinned_relays()?.unwrap_or_else(|| if is_direct { Vec::new() } else { routes.clone() });
     pinned.retain(|address| !relays.contains(address));
     let seeds = routes.iter().chain(relays).filter(|address| !pinned.contains(address));
-    let all: Vec<Address> = pinned.iter().chain(seeds).take(SEEDS_MAX.max(pinned.len())).cloned().collect();
+    let all: Vec<Address> = pinned.iter().chain(seeds).take(LISTED_MAX).cloned().collect();
     file.set_relays_pinning(&all, &pinned)
 }
 
 fn advice(cluster: &Cluster, dropped: &[ListedRelay]) -> Vec<String> {
-    let mut next = Vec::from_iter(cluster.advice_for_stragglers());
+    let mut next = Vec::new();
     if !cluster.relays.list.is_confirmed() {
         next.push(
             "no quorum has stored this list yet, so any other list that a quorum has stored meanwhile will replace it"
                 .into(),
         );
     }
-    let absent = cluster.behind(false);
+    let absent = [cluster.behind(true), cluster.behind(false)].concat();
     if !absent.is_empty() {
         next.push(format!(
             "not reached: {}. A member learns the list through any running relay that it knows. If it knows no running \

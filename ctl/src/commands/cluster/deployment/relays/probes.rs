@@ -1,11 +1,10 @@
 //! Probes the relays of a new list, and refuses a list that would not work.
 
-use raftbank_api::relay_problem::RelayRefusal;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raftbank_api::relay_list::is_loopback;
-use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::{RelayProblem, RelayRefusal};
 use raftbank_client::NodeClient;
 use tokio::net::lookup_host;
 use tokio::time::timeout;

@@ -3,15 +3,14 @@
 
 mod account;
 
-use raftbank_ledger::{LineKind, RequestId};
 use std::fmt;
 
 use raftbank_api::codes;
 use raftbank_client::text::visible;
 use raftbank_client::when;
 use raftbank_ledger::{
-    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, LocalDate, MemberChange, Metadata, Money,
-    MovementRecord, Operation, Original, Outcome, Request, Step, movements,
+    Account, AccountState, AmountLimit, Asset, Day, Effect, Entry, Leg, LineKind, LocalDate, MemberChange, Metadata,
+    Money, MovementRecord, Operation, Original, Outcome, Request, RequestId, Step, movements,
 };
 
 pub use self::account::of_account;
