@@ -192,7 +192,7 @@ bundle_holds_no_secrets() {
   on n1 bankctl debug bundle --out /root/bundle.tar.gz >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }
   mkdir -p "$folder" && tar -xzf "$(host root n1)/root/bundle.tar.gz" -C "$folder" || return 1
   grep -rq "role changed" "$folder" || { echo "no journal in it"; cat "$folder"/*/MANIFEST.txt "$folder"/MANIFEST.txt; return 1; }
-  for secret in "$(sed -n 's/^salt = "\(.*\)"/\1/p' "$(host root n1)/etc/raftbank/genesis.toml")" "$(cut -d+ -f5 "$(host root n1)/etc/raftbank/node.key")" "$(tr -d '\n' <"$(host root n1)/etc/raftbank/relay.secret")" alice; do
+  for secret in "$(sed -n 's/^salt = "\(.*\)"/\1/p' "$(host root n1)/etc/raftbank/genesis.toml")" "$(cut -d+ -f5- "$(host root n1)/etc/raftbank/node.key")" "$(tr -d '\n' <"$(host root n1)/etc/raftbank/relay.secret")" alice; do
     refused grep -rqF -- "$secret" "$folder" || { echo "\"$secret\" is in $(grep -rlF -- "$secret" "$folder" | head -n 1)"; return 1; }
   done
   find "$folder" -type f | wc -l

@@ -57,7 +57,7 @@ once_ran_a_relay() {
 }
 dead_list_is_refused() {
   local before
-  before=$(footprint n3) && refused on n3 bankctl cluster relays 10.77.0.12 >/dev/null 2>&1 &&
+  before=$(footprint n3) && refused on n3 bankctl cluster relays 10.77.0.19 >/dev/null 2>&1 &&
     diff <(grep ^/etc <<<"$before") <(footprint n3 | grep ^/etc)
 }
 
@@ -92,7 +92,7 @@ relays_are_left() {
   must "a cluster of three is defined" new_cluster moves n1=10.77.0.11 n2=10.77.0.12 n3=10.77.0.13
   must "it is installed" in_parallel install_mover n1 n2 n3
   must "n3 has no record of its seeds, as after an installation by 0.5.0" \
-    as_root n3 'rm /etc/raftbank/raftbankd.seeds && systemctl restart raftbankd'
+    as_root n3 'rm /etc/raftbank/raftbankd.seeds && mkdir /etc/raftbank/used-bundles && systemctl restart raftbankd'
   must "it serves" until_true serves n3
   must "accounts are funded" quietly as_root n3 'bankctl open alice; bankctl open bob; bankctl credit alice 1000'
   must "n2, which has a relay, is switched off" eval 'host poweroff n2 && until_true is_missing n1 n2'
@@ -152,6 +152,7 @@ relays_follow_members() {
   check "two of them can fail" until_true tolerates n3 2
   must "two relays are dropped" quietly on n1 bankctl cluster relays 10.77.0.1{1,2}
   check "only one voter can fail, because two run the relays" until_true tolerates n3 1
+  must "n4 stops its relay" on n4 systemctl disable --now --quiet raftbank-relayd
   must "one is listed again" quietly on n5 bankctl cluster relays 10.77.0.1{1,2,5}
   check "two can fail again" until_true tolerates n3 2
 

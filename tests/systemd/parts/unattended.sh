@@ -43,7 +43,8 @@ doctor_finds_an_unfinished_upgrade() {
   done
 }
 deleted_file_stays_deleted() {
-  on n3 rm /etc/raftbank/relayd.toml && apt_install n3 --reinstall /mnt/deb/new.deb && on n3 test ! -e /etc/raftbank/relayd.toml
+  on n3 systemctl disable --now --quiet raftbank-relayd && on n3 rm /etc/raftbank/relayd.toml &&
+    apt_install n3 --reinstall /mnt/deb/new.deb && on n3 test ! -e /etc/raftbank/relayd.toml
 }
 purge_keeps_only_the_ledger() {
   apt_away n3 purge && [ "$(on n3 ls -A /etc/raftbank)" = memberships ] && on n3 test -f /var/lib/raftbank/n3/meta

@@ -306,3 +306,18 @@ fn recurring_finding_is_counted_instead_of_logged() {
     assert_eq!(lines.len(), 2, "{lines:?}");
     assert!(lines[1].contains("recurred 59 times since"), "{lines:?}");
 }
+
+#[test]
+fn node_that_hears_nobody_neither_trusts_its_last_relay_nor_recovers_after_a_removal() {
+    let (mut cluster, leader) = Cluster::with_leader(3);
+    let alone = (leader + 1) % 3;
+    cluster.isolate(alone);
+    for (refused, advises_recovery) in [(None, true), (Some(RelayRefusal::new(Reason::Delisted, "no")), false)] {
+        let LinkChange::Relays(mut relays) = linked(refused.is_none()) else { unreachable!() };
+        relays.push(RelayConnection { address: "b:1".to_owned(), connected: false, refused });
+        cluster.event(alone, Event::Link(LinkChange::Relays(relays)));
+        cluster.run_ms(5_000);
+        assert!(!finding(&mut cluster, alone, "relay.link").message.contains("carry all traffic"));
+        assert_eq!(format!("{:?}", findings(&mut cluster, alone)).contains("recover"), advises_recovery);
+    }
+}

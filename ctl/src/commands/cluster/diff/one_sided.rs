@@ -102,7 +102,7 @@ fn row_text(
         block.header.height,
         when::local(block.header.time_ms),
         describe::verb(request.verb()),
-        arguments(&request, books),
+        arguments(request, books),
         request.id
     );
     if conflicts.is_id_used {

@@ -257,7 +257,7 @@ fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut R
     let name = random.one_in(2).then(|| random.pick(&random.accounts()));
     let with_own_legs = |mut payment: Payment| {
         payment.parts.retain(|part| name.as_ref().is_none_or(|name| [&part.from, &part.to].contains(&name)));
-        (!payment.parts.is_empty()).then(|| payment)
+        (!payment.parts.is_empty()).then_some(payment)
     };
     let limit = random.pick(&[2, PAGE_ROWS_MAX]);
     let page = PaymentsPage { account: name.as_ref().map(ToString::to_string), limit, ..PaymentsPage::default() };

@@ -136,7 +136,9 @@ pub async fn run(context: &Context, args: &InstallArgs) -> Result<(), Failure> {
     }
     let status = report::wait_until_settled(&plans).await?;
     plans.iter().try_for_each(|plan| plan.node.end_job())?;
-    args.bundles.iter().for_each(|path| delete(path));
+    for path in &args.bundles {
+        delete(path);
+    }
     report::print(context.out, &plans, &status, &made, &units, repairs);
     Ok(())
 }

@@ -131,7 +131,9 @@ impl LocalNode {
         if let Some(failure) = raftbankd::failure(output.code, output.stdout.as_bytes(), "no_survivor") {
             return Err(format!("cannot read the data of {}: {}", self.name(), failure.message));
         }
-        output.stderr.lines().for_each(note);
+        for line in output.stderr.lines() {
+            note(line);
+        }
         let report = serde_json::from_str(&output.stdout);
         report.map(NodeState::Known).map_err(|error| format!("the report of raftbankd is malformed: {error}"))
     }

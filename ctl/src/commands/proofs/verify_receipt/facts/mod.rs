@@ -258,7 +258,9 @@ impl Rows {
                 }
             }
             _ => {
-                steps.iter().for_each(|step| self.terms(step));
+                for step in steps.iter() {
+                    self.terms(step);
+                }
                 for original in operation.originals().iter().filter(|original| original.operation.has_steps()) {
                     self.refunded_legs(&original.operation.to_steps(&original.id));
                 }
