@@ -39,7 +39,10 @@ guide_installs() {
     options=$(grep -o -- '--listen [^`]*' "$REPO/docs/guide/installation.md") && balancer_certificate n1 10.0.0.11 &&
       as_root n1 'cp /mnt/n1.crt fullchain.pem; cp /mnt/n1.key privkey.pem' || return 1
   fi
-  at_desk "$(setup_for "$1" 2)" && quietly as_root "$1" "$(setup_for "$1" 3) $options"
+  at_desk "$(setup_for "$1" 2)" || return 1
+  # A port that the gateway cannot use must not cost the bundle.
+  [ -z "$options" ] || refused as_root "$1" "$(setup_for "$1" 3) ${options/:8645/:443}" >/dev/null 2>&1 || return 1
+  quietly as_root "$1" "$(setup_for "$1" 3) $options"
 }
 remote_client_is_served() {
   local token; token=$(on n1 raftbank-httpd token add remote --role read 2>/dev/null | grep -o '[^ ]*$' | tail -n 1)

@@ -42,7 +42,8 @@ n3_is_added_despite_kills() {
 voters_are() { diff <(members "$1" | awk '$2 == "voter" { print $1 }' | sort) <(printf '%s\n' "${@:2}"); }
 
 bundle_spares_another_member() {
-  quietly as_root n1 'bankctl cluster add n9=10.77.0.13 --learner' && copy n1 n3 /root/n9.bundle &&
+  refused as_root n1 'bankctl cluster add n9=10.77.0.13 --learner' 2>"$STAGE/said" && was_said 'is the machine of n3' &&
+    quietly as_root n1 'bankctl cluster add n9=10.77.0.13 --learner --force' && copy n1 n3 /root/n9.bundle &&
     rebuild_is_refused n3 n9.bundle && as_root n3 'rm n9.bundle' && quietly as_root n1 'bankctl member remove n9'
 }
 corrupt_member_is_rebuilt_from_a_copy() {

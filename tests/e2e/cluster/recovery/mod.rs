@@ -94,4 +94,12 @@ fn blank_machine_restores_to_an_earlier_point_and_keeps_the_gateway_off() {
     assert_eq!(machine.json("balance alice")["balance"], "7");
     assert!(!machine.is_active(GATEWAY) && report.contains("systemctl enable --now raftbank-httpd"), "{report}");
     assert_eq!(machine.json(&recover)["error"]["code"], "has_leader");
+
+    let keeps_gateway_off = |name: &str| {
+        machine.run(&format!("bankctl cluster add {name}={relay} --learner"));
+        fs::read_to_string(machine.path(&format!("{name}.bundle"))).unwrap().contains("keeps_gateway_off = true")
+    };
+    assert!(keeps_gateway_off("d"), "a later member would let clients in");
+    machine.run(&format!("systemctl enable {GATEWAY}"));
+    assert!(!keeps_gateway_off("e"));
 }

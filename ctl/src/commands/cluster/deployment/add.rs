@@ -12,7 +12,8 @@ use serde_json::json;
 
 use super::address::{Address, Placement};
 use super::bundle::{self, Bundle, Lifetime, NewFile, Origin};
-use super::relays::{Cluster, members};
+use super::relays::{Cluster, machine, members};
+use super::systemd::{self, GATEWAY, START_GATEWAY};
 use super::{copy, next_steps, one_machine};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -117,12 +118,16 @@ pub async fn run(context: &Context, args: NewMember, purpose: Purpose) -> Result
     Ok(())
 }
 
+/// Whether the cluster has another identity than it was founded with.
+async fn is_recovered(node: &NodeClient) -> Result<bool, Failure> {
+    Ok(node.block(0).await?.hash().0 != node.status().await?.cluster_id)
+}
+
 /// Whether the new member's machine may hold an earlier member, so that its installation needs `--rebuild`.
 async fn may_have_old_data(node: &NodeClient, name: &NodeName) -> Result<bool, Failure> {
     let status = node.status().await?;
     // After a restore or a lost quorum, the old cluster's machines usually join under any name.
-    let is_recovered = node.block(0).await?.hash().0 != status.cluster_id;
-    if is_recovered || membership::member(&status, name).is_some() {
+    if is_recovered(node).await? || membership::member(&status, name).is_some() {
         return Ok(true);
     }
     match former::voted(node, &status, name).await {
@@ -156,7 +161,11 @@ pub async fn add(node: &NodeClient, args: &NewMember, purpose: Purpose) -> Resul
     let is_configured =
         gateway_tokens(&crate::local::host::etc().join("httpd.toml")).is_ok_and(|gateway| gateway.uses_cluster);
     let uses_cluster_tokens = is_configured || cluster_has_tokens(node, true).await?;
+    // After a restore to an earlier point, one gateway is enough to let a client repeat a dropped payment.
+    let keeps_gateway_off =
+        is_recovered(node).await? && machine::packaged(node).await.is_ok() && !systemd::is_in_use(GATEWAY).await;
     one_machine::check_arrival(node, &args.member).await?;
+    addition.check_address().await?;
     members::prepare(node, &args.member.address).await?;
 
     addition.change_members().await?;
@@ -167,6 +176,7 @@ pub async fn add(node: &NodeClient, args: &NewMember, purpose: Purpose) -> Resul
     let secret = Join::parse(&text).map_err(|error| Failure::internal(error.to_string()))?.secret;
     let mut bundle = Bundle::new(&member, &key, &relays, &secret, &Origin::Join(text), args.lifetime);
     bundle.cluster_tokens = uses_cluster_tokens;
+    bundle.keeps_gateway_off = keeps_gateway_off;
     bundle.next = addition.steps_after_install(&bundle);
     Ok(bundle)
 }
@@ -233,6 +243,28 @@ impl<'a> Addition<'a> {
         Ok(Predecessor { name: old, leaves_first })
     }
 
+    /// Refuses the address of another member's relay, which is most likely a slip.
+    async fn check_address(&self) -> Result<(), Failure> {
+        let Placement { name, address } = &self.args.member;
+        let cluster = Cluster::read(self.node).await?;
+        let is_replaced = |other: &str| {
+            other == name.as_str() || self.predecessor.as_ref().is_some_and(|old| old.name.as_str() == other)
+        };
+        let relay =
+            cluster.listed().iter().find(|relay| relay.address == address.to_string() && !address.is_loopback());
+        match relay.and_then(|relay| relay.member.as_deref()) {
+            Some(other) if cluster.is_member(other) && !is_replaced(other) && !self.args.force => {
+                let message = format!("nothing was changed, because {} is the machine of {other}", address.host);
+                let hint = format!(
+                    "check the address. To replace {other}: bankctl cluster replace {other} {name}={}",
+                    address.host
+                );
+                Err(Failure::usage("bad_argument", message).hint(hint))
+            }
+            _ => Ok(()),
+        }
+    }
+
     async fn change_members(&self) -> Result<(), Failure> {
         let name = &self.args.member.name;
         if let Some(Predecessor { name: old, leaves_first: true }) = &self.predecessor {
@@ -270,6 +302,12 @@ impl<'a> Addition<'a> {
         } else {
             format!("when a voter fails, {name} takes over with: bankctl member replace VOTER {name}")
         });
+        if bundle.keeps_gateway_off {
+            steps.push(format!(
+                "the gateway stays off, as on the member that wrote this bundle. Once any payments that the recovery has dropped \
+                 are reconciled: {START_GATEWAY}"
+            ));
+        }
         if let Some(old) = &self.predecessor
             && bundle.shares_machine()
         {

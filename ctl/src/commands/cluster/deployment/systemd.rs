@@ -15,6 +15,7 @@ pub const RELAY: &str = "raftbank-relayd.service";
 pub const GATEWAY: &str = "raftbank-httpd.service";
 pub const BACKUP: &str = "raftbank-backup.service";
 pub const BACKUP_TIMER: &str = "raftbank-backup.timer";
+pub const START_GATEWAY: &str = "systemctl enable --now raftbank-httpd";
 
 /// The limit on a question to systemd.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -74,6 +74,17 @@ impl GatewayArgs {
         }
     }
 
+    /// Starts the gateway, and returns the step that repairs it. If the options have set it up, a failure keeps the bundle, so
+    /// that the command can be repeated with others.
+    pub async fn start(&self) -> Result<Option<String>, Failure> {
+        let started = systemd::enable("restart", &[GATEWAY]).await;
+        if self.listen.is_none() {
+            return Ok(systemd::tolerate(started, GATEWAY));
+        }
+        let hint = "the member runs. A port below 1024 needs a setting of the unit (gateway.md, TLS)";
+        started.map(|()| None).map_err(|failure| failure.then(hint))
+    }
+
     /// Call it once the nodes run, because a bundle does not know later members.
     pub async fn configure(&self, root: &Path, bundle: &Bundle) -> Result<(), Failure> {
         let etc = root.join("etc/raftbank");

@@ -285,12 +285,14 @@ async fn start<'a>(
         ));
     }
     let mut repairs = Vec::new();
-    for (verb, unit) in [("restart", GATEWAY), ("start", BACKUP_TIMER)].into_iter().skip(keeps_gateway_off.into()) {
-        match systemd::tolerate(systemd::enable(verb, &[unit]).await, unit) {
-            Some(repair) => repairs.push(repair),
-            None => units.push(unit),
-        }
+    let mut report = |unit, repair: Option<String>| match repair {
+        Some(repair) => repairs.push(repair),
+        None => units.push(unit),
+    };
+    if !keeps_gateway_off {
+        report(GATEWAY, args.gateway.start().await?);
     }
+    report(BACKUP_TIMER, systemd::tolerate(systemd::enable("start", &[BACKUP_TIMER]).await, BACKUP_TIMER));
     Ok((units, repairs))
 }
 

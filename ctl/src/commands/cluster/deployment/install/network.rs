@@ -43,6 +43,10 @@ pub async fn check_port(socket: Option<SocketAddr>, unit: &str) -> Result<Option
     match TcpListener::bind(socket) {
         Ok(listener) => Ok(Some(listener)),
         Err(error) if error.kind() == ErrorKind::AddrInUse && systemd::is_up(unit).await => Ok(None),
+        Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {
+            let message = format!("{unit} cannot listen on {socket}, which is not an address of this machine");
+            Err(Failure::usage("bad_argument", message).hint("see its addresses with: ip address"))
+        }
         Err(error) => Err(Failure::usage("port_taken", format!("{unit} cannot listen on {socket}: {error}"))
             .hint(format!("find what uses the port with: ss -ltnp sport = :{}", socket.port()))),
     }

@@ -1,5 +1,6 @@
 //! The end of an installation: the cluster's state and the next steps.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use raftbank_api::{MemberPart, StatusReply};
@@ -10,10 +11,12 @@ use tokio::time::{Instant, sleep};
 
 use super::plan::Plan;
 use crate::commands::cluster::deployment::bundle::Bundle;
+use crate::commands::cluster::deployment::config::ConfigFile;
 use crate::commands::cluster::deployment::next_steps;
 use crate::commands::cluster::restore::shell_path;
 use crate::commands::cluster::status;
 use crate::failure::Failure;
+use crate::local::host;
 use crate::membership;
 use crate::output::{Out, note, table};
 
@@ -111,6 +114,11 @@ fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, made: &Made) -> Vec
             next.push(step.clone());
         }
     }
+    if bundle.joins && !bundle.shares_machine() && is_gateway_local() {
+        next.push(
+            "this machine's gateway listens only on loopback. For remote clients, see gateway.md, TLS".to_owned(),
+        );
+    }
     if bundle.shares_machine() {
         next.push("delete any copies of the bundles".to_owned());
     } else {
@@ -130,6 +138,12 @@ fn remaining_steps(plans: &[Plan<'_>], status: &StatusReply, made: &Made) -> Vec
     next
 }
 
+fn is_gateway_local() -> bool {
+    let listen =
+        ConfigFile::gateway(&host::etc()).ok().and_then(|file| file.get("http", "listen")?.parse::<SocketAddr>().ok());
+    listen.is_some_and(|listen| listen.ip().is_loopback())
+}
+
 fn steps_for_missing_members(bundle: &Bundle, missing: &[&str]) -> Vec<String> {
     let mut steps = Vec::new();
     if bundle.shares_machine() {
@@ -140,9 +154,10 @@ fn steps_for_missing_members(bundle: &Bundle, missing: &[&str]) -> Vec<String> {
         }
     } else if !missing.is_empty() {
         let missing = missing.join(", ");
+        let flag = if bundle.joins { ", with --rebuild if it has an old member" } else { "" };
         steps.push(format!(
             "not reachable yet: {missing}. If a member is not set up yet, run on its machine: bankctl cluster install \
-             NAME.bundle"
+             NAME.bundle{flag}"
         ));
         steps.push("if a member is set up but stays unreachable, run bankctl doctor there".to_owned());
     }

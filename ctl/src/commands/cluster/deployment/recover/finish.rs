@@ -20,7 +20,7 @@ use crate::commands::cluster::deployment::bundle::{Bundle, NewFile};
 use crate::commands::cluster::deployment::config::{ConfigFile, write_secret};
 use crate::commands::cluster::deployment::job::LocalNode;
 use crate::commands::cluster::deployment::relays::{self, Cluster, machine, member_list};
-use crate::commands::cluster::deployment::systemd::{self, BACKUP, BACKUP_TIMER, GATEWAY, RELAY};
+use crate::commands::cluster::deployment::systemd::{self, BACKUP, BACKUP_TIMER, GATEWAY, RELAY, START_GATEWAY};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::host;
@@ -29,7 +29,6 @@ use crate::output::note;
 
 /// How long a node that has started gets to elect itself.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(120);
-const START_GATEWAY: &str = "systemctl enable --now raftbank-httpd";
 
 pub async fn run(context: &Context, args: &RecoverArgs, mut node: LocalNode, job: Job) -> Result<(), Failure> {
     let (Stage::Made(made), Some(mut notes), Some(task)) = (&job.stage, Notes::of(&job), &job.task) else {
@@ -189,11 +188,7 @@ async fn write_bundle(
     note(&format!("adding {}, and writing {}", member.name, path.display()));
     NewFile::check(path)?;
     let new = NewMember { member: member.clone(), force: false, lifetime: args.lifetime };
-    let mut bundle = add::add(node, &new, Purpose::Add { is_learner: false }).await?;
-    bundle.keeps_gateway_off = notes.keeps_gateway_off();
-    bundle
-        .next
-        .extend(bundle.keeps_gateway_off.then(|| format!("once the dropped payments are reconciled: {START_GATEWAY}")));
+    let bundle = add::add(node, &new, Purpose::Add { is_learner: false }).await?;
     NewFile::reserve(path)?.write(&bundle.to_text())?;
     Ok(Some(bundle))
 }

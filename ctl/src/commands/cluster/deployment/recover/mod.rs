@@ -22,6 +22,7 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use clap::Args;
+use raftbank_member::data_dir::STAGING;
 use raftbank_member::job::{Job, Source, Stage};
 
 use self::comparison::{Objection, Origin};
@@ -195,7 +196,14 @@ async fn begin(
 
     report::show_sources(context.out, &comparison);
     let is_overridden = args.force && objections.iter().all(Objection::can_be_forced);
-    if !is_overridden && let Some(refusal) = refusal::of_all(&reasons) {
+    if !is_overridden && let Some(mut refusal) = refusal::of_all(&reasons) {
+        // An interrupted run may have stopped the node, which a cluster that has come back is missing.
+        let has_returned = objections.iter().any(|it| matches!(it, Objection::Leader(_) | Objection::AllAnswer));
+        if has_returned && node.job()?.is_some_and(|job| matches!(job.stage, Stage::Building)) {
+            let staging = shell_path(&node.dir().join(STAGING));
+            refusal.next =
+                vec![format!("give up the interrupted recovery: rm -r {staging} && systemctl start {}", node.unit)];
+        }
         // A command with --force would not stop at the warnings either.
         report::show_warnings(&warnings);
         return Err(refusal);
