@@ -94,12 +94,13 @@ impl Node {
             self.leader_unresponsive(),
             self.voters_without_leader(),
             self.voters_behind(report.as_ref()),
-            self.members_out_of_space(report.as_ref()),
             self.unsigned_change(),
             behind,
             self.peers.ledger_time_frozen(self.chain.state().tip().time_ms, &self.cx),
             self.peers.clocks_apart(&self.cx),
             self.health.clock.jumped(&self.cx),
+            // It may last for weeks, and must not hide the others in the one line that systemd shows.
+            self.members_out_of_space(report.as_ref()),
         ];
         self.health.report(found.into_iter().flatten().collect(), self.grace_ms(), &mut self.cx);
     }
