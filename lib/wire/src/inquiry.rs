@@ -62,7 +62,8 @@ impl Inquiry {
     ) -> Vec<(Verdict, A)> {
         let mut inquiries = JoinSet::new();
         for relay in relays {
-            let (inquiry, address) = (self.clone(), relay.to_string());
+            let inquiry = self.clone();
+            let address = relay.to_string();
             inquiries.spawn(async move { (inquiry.ask(&address).await, relay) });
         }
         inquiries.join_all().await

@@ -51,7 +51,9 @@ pub async fn check(plan: &Plan<'_>, yes: bool) -> Result<Leftovers, Failure> {
 
 async fn check_not_in_use(plan: &Plan<'_>, leftovers: Leftovers) -> Result<(), Failure> {
     let old = if plan.node.unit == NODE { &plan.plain } else { &plan.node };
-    let (name, unit, new) = (old.name(), &old.unit, plan.bundle.node.as_str());
+    let name = old.name();
+    let unit = &old.unit;
+    let new = plan.bundle.node.as_str();
     other_version::refuse(&old.config.socket, unit).await?;
     let status = old.client().status().await;
     let is_other_cluster =
