@@ -9,7 +9,7 @@
 //! The names do not mention the key, so they still hold after a rotation. Nor do they keep a key from founding another
 //! ledger, or from joining under a new number, neither of which can lose a block.
 //!
-//! The files are written after the data directory is complete, so that an interrupted `--init` can be repeated. Every
+//! The files are written once a job can only be finished, so that one which is interrupted earlier can start over. Every
 //! start adds those that are missing before the node can vote, which covers all other ways to get a data directory.
 
 use std::fs::{self, DirBuilder};
