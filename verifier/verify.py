@@ -34,7 +34,7 @@ MAX_BLOCK = 4 << 20
 MAX_REQUESTS = 16_384
 MAX_ASSETS = 256
 MAX_VERSION = 255  # of a header or schema: a higher number is damage, not a newer version
-MAX_LEVEL = 5  # the highest feature level whose rules are known here
+MAX_LEVEL = 6  # the highest feature level whose rules are known here
 BLINDED = 2  # the header version of a blinded block, and the highest that is known here
 BACKFILL = 1_024  # leaves that the backfill visits in a block
 
@@ -488,7 +488,7 @@ OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account_exist
             "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets",
             "too_many_assets", "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author",
             "date_ahead", "account_frozen", "period_closed", "period_not_past", "hold_id_taken", "four_eyes_hold",
-            "exceeds_limit"]
+            "exceeds_limit", "too_many_effects"]
 DATED = ["transfer", "credit", "debit", "linked", "post", "reverse", "draw"]  # only these can have a value date
 REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"]
 # The arguments of each kind of change of the members. The kinds are numbered from 1, in this order.
@@ -733,11 +733,15 @@ KINDS = {"open": 1, "transfer": 2, "hold": 7, "post": 8, "void": 9, "reverse": 1
 # The steps that a flag turns into another kind: the flag, the only value that it can have, and that kind.
 FLAGGED = {"transfer": ("force", True, 64), "reverse": ("force", True, 65), "post": ("final", False, 67)}
 
-# steps: Operations named after the single verbs; a hold's arguments start with its id, and a refund's are the
-# payment's id, the step or None, and the amount or None. An adjust has the hold's id, the amount or None, and the
-# timeout or 0. originals: Operations by id. result: the effects and the failure as JSON. trailer: the canonical bytes
-# of originals and result. reserved: the bytes that count for the two.
-Transaction = namedtuple("Transaction", "steps originals result trailer reserved")
+SEVERAL = 69  # the kind of a hold on several accounts
+RELEASED = 2  # the part of an effect by which a post or an adjust gives up all of one payer's money
+
+# steps: Operations named after the single verbs; a hold's arguments start with its id and the list of its sources,
+# and a refund's are the payment's id, the step or None, and the amount or None. An adjust has the hold's id, the
+# amount or None, and the timeout or 0. originals: Operations by id. result: the effects and the failure as JSON.
+# trailer: the canonical bytes of originals and result. quoted: the size of the originals. expected: the number of
+# effects if every hold has one payer.
+Transaction = namedtuple("Transaction", "steps originals result trailer quoted expected")
 Draw = namedtuple("Draw", "sources target amount")  # the arguments of a draw; a sweep's amount is None
 Capture = namedtuple("Capture", "hold amount")  # a post that is refunded; the amount is None unless it was partial
 
@@ -748,16 +752,28 @@ def step_number(source: dict, key: str = "step", steps: int = MAX_STEPS) -> int:
     need(item(source, key, int) < steps, f"there is no {key} {source[key]}")
     return source[key]
 
-def draw_of(source: dict) -> tuple[Draw, bytes, dict]:
+def draw_of(source: dict, op: str = "draw", least: int = 1) -> tuple[Draw, bytes, dict]:
     sources = [account_of({"source": each}, "source") for each in item(source, "sources", list)]
     target, amount, memo = account_of(source, "to"), amount_of(source) if "amount" in source else None, memo_of(source)
-    need(1 <= len(sources) <= MAX_SOURCES, f"a draw must have 1 to {MAX_SOURCES} sources")
-    need(len({*sources, target}) == len(sources) + 1, "a draw names an account twice")
-    need(not any(map(is_world, sources[:-1] if amount else sources)), "a draw would empty a world account")
+    need(least <= len(sources) <= MAX_SOURCES, f"a {op} must have {least} to {MAX_SOURCES} sources")
+    need(len({*sources, target}) == len(sources) + 1, f"a {op} names an account twice")
+    need(not any(map(is_world, sources[:-1] if amount else sources)), f"a {op} would empty a world account")
     body = (bytes([len(sources)]) + b"".join(sized("B", account) for account in (*sources, target))
             + (amount.encode() if amount else bytes(10)) + sized("H", memo))
     spelled = {"sources": sources, "to": target, "memo": memo} | (amount.json() if amount else {})
     return Draw(sources, target, amount), body, spelled
+
+def hold_of(source: dict) -> tuple[tuple, bytes, dict]:
+    id_ = id_of(source, "id")
+    if "sources" in source:
+        amount_of(source)  # only a draw may lack one
+        draw, body, spelled = draw_of(source, "hold", 2)
+        terms = {"timeout_ms": timeout_of(source), "four_eyes": item(source, "four_eyes", bool)}
+        arguments, body, spelled = (*draw, *terms.values()), body + struct.pack(">QB", *terms.values()), spelled | terms
+    else:
+        (payer, *rest), body, spelled = pending_of(source)
+        arguments = [payer], *rest
+    return (id_, *arguments), sized("B", id_) + body, spelled | {"id": id_}
 
 def adjust_of(source: dict) -> tuple[tuple, bytes, dict]:
     hold, amount = id_of(source, "hold"), amount_of(source) if "amount" in source else None
@@ -773,8 +789,7 @@ def step_of(source: dict) -> Operation:
     if read := {"open": terms_of, "transfer": transfer_of, "draw": draw_of, "adjust": adjust_of}.get(op):
         arguments, body, spelled = read(source)
     elif op == "hold":
-        verb, id_, (arguments, body, spelled) = "pending", id_of(source, "id"), pending_of(source)
-        arguments, body, spelled = (id_, *arguments), sized("B", id_) + body, spelled | {"id": id_}
+        verb, (arguments, body, spelled) = "pending", hold_of(source)
     elif op in ("post", "void"):
         arguments, body, spelled = READ[op](source | {"pending": item(source, "hold")})
         spelled["hold"] = spelled.pop("pending")
@@ -786,7 +801,7 @@ def step_of(source: dict) -> Operation:
         spelled |= {} if step is None else {"step": step}
         body = (sized("B", id_) + bytes([NO_STEP if step is None else step])
                 + (amount.encode() if amount else bytes(10)) + sized("H", memo))
-    kind = KINDS[op]
+    kind = SEVERAL if op == "hold" and "sources" in source else KINDS[op]
     if op in FLAGGED and FLAGGED[op][0] in source:
         flag, value, kind = FLAGGED[op]
         need(source[flag] is value, f'"{flag}" must be {spell_json(value)} or absent')
@@ -850,20 +865,24 @@ def result_of(source: dict, steps: int, most: int) -> tuple[bytes, dict]:
 def transaction_of(source: dict) -> tuple:
     need(1 <= len(item(source, "steps", list)) <= MAX_STEPS, f"a transaction must have 1 to {MAX_STEPS} steps")
     steps = [step_of(step) for step in source["steps"]]
-    originals, most = originals_of(source, steps), sum(step.verb in ("post", "void", "adjust") for step in steps)
-    most += sum(len(step.arguments.sources) for step in steps if step.verb == "draw")
+    originals, of_holds = originals_of(source, steps), sum(step.verb in ("post", "void", "adjust") for step in steps)
+    others = sum(len(step.json.get("sources", [])) for step in steps)
     for id_, only, amount in (step.arguments for step in steps if step.verb == "reverse"):
         parts = parts_refunded(id_, originals.get(id_), only)
         need(parts or id_ not in originals, f"{id_} has no such part that can be refunded")
         need(len(parts) <= 1 or not amount, f"a partial refund of {id_} must name its step or leg")
-        most += sum(len(part.sources) if isinstance(part, Draw) else 1 for _, part in parts)
+        for _, part in parts:
+            if isinstance(part, (str, Capture)):
+                of_holds += 1
+            else:
+                others += len(part.sources) if isinstance(part, Draw) else 1
     quoted = b"".join(sized("B", id_) + original.encoded for id_, original in originals.items())
-    recorded, result = result_of(source, len(steps), max(most, 1))
+    recorded, result = result_of(source, len(steps), max(MAX_SOURCES * of_holds + others, 1))
     spelled = {"steps": [step.json for step in steps]} | result
     if originals:
         spelled["originals"] = [original.json | {"id": id_} for id_, original in originals.items()]
-    trailer, reserved = bytes([len(originals)]) + quoted + recorded, len(quoted) + 164 * max(most, 1)
-    return ((len(steps), Transaction(steps, originals, result, trailer, reserved)),
+    trailer = bytes([len(originals)]) + quoted + recorded
+    return ((len(steps), Transaction(steps, originals, result, trailer, len(quoted), max(of_holds + others, 1))),
             bytes([len(steps)]) + b"".join(step.encoded for step in steps), spelled)
 
 def limit_of(source: dict) -> list[Money] | None:
@@ -876,6 +895,12 @@ def limit_of(source: dict) -> list[Money] | None:
     need(len(codes) <= 255 and codes == sorted(set(codes)), "the limit is too long, or not in order of asset code")
     return amounts
 
+def has_room(operation: Operation, limit: int, effects: int) -> bool:
+    """Whether a transaction with a limit of this size can record so many effects."""
+    transaction = operation.arguments[1]
+    result = 164 * max(effects, transaction.expected)
+    return 256 + len(operation.encoded) + transaction.quoted + limit + result <= MAX_TRANSACTION
+
 def trailer_of(id_: str, operation: Operation, limit: bytes) -> bytes:
     """What stands between the arguments and the limit in a request, and is not in its digest."""
     if operation.verb == "attest":
@@ -886,10 +911,10 @@ def trailer_of(id_: str, operation: Operation, limit: bytes) -> bytes:
     if operation.verb != "transaction":
         return b""
     transaction = operation.arguments[1]
-    size = 256 + len(operation.encoded) + transaction.reserved + len(limit)
-    need(size <= MAX_TRANSACTION, "the transaction is too large")
+    need(has_room(operation, len(limit), len(transaction.result.get("effects", []))), "the transaction is too large")
     holds = [step.arguments[0] for step in transaction.steps if step.verb == "pending"]
-    need(id_ not in holds, "a hold has the id of its own transaction")
+    is_lone = [step.encoded[0] for step in transaction.steps] == [SEVERAL]
+    need(is_lone or id_ not in holds, "a hold has the id of its own transaction")
     return transaction.trailer
 
 # Each returns the arguments; their canonical bytes; and their keys in the object, made anew.
@@ -1018,12 +1043,17 @@ def movement_of(source: dict) -> Movement:
     ids = [id_of(source, key) if key in source else "" for key in ("hold", "refunds")]
     return Movement(source["kind"], *transfer_of(source)[0], source["memo"], *ids, "force" in source)
 
+def is_release(step: Operation, effect: dict) -> bool:
+    """Whether an effect of this step gives up all of one payer's part of a hold."""
+    may_release = step.verb in ("post", "adjust") and "final" not in step.json
+    return step.verb == "void" or may_release and effect["part"] == RELEASED
+
 def step_movements(step: Operation, effects: list[dict], originals: dict[str, Operation]) -> Iterator[Movement]:
     verb, first, memo, force = step.verb, step.arguments[0], step.json.get("memo", ""), "force" in step.json
     if verb == "transfer":
         yield Movement("transfer", *step.arguments, memo, force=force)
-    elif verb == "pending":
-        yield Movement("hold", *step.arguments[1:4], memo, first)
+    elif verb == "pending" and "from" in step.json:
+        yield Movement("hold", step.json["from"], *step.arguments[2:4], memo, first)
     parts = dict(parts_refunded(first, originals.get(first), step.arguments[1])) if verb == "reverse" else {}
     for effect in effects:
         leg = effect["from"], effect["to"], amount_of(effect), memo
@@ -1031,9 +1061,13 @@ def step_movements(step: Operation, effects: list[dict], originals: dict[str, Op
             part = parts.get(effect["part"])
             hold = part.hold if isinstance(part, Capture) else part if isinstance(part, str) else ""
             yield Movement("refund", *leg, hold, first, force)
+        elif is_release(step, effect):
+            yield Movement("void", *leg, first)
+        elif verb == "pending":
+            yield Movement("hold", *leg, first)
         elif verb == "post":
             yield Movement("partial_capture" if "final" in step.json and not effect["part"] else "capture", *leg, first)
-        elif verb in ("draw", "void", "adjust"):
+        elif verb in ("draw", "adjust"):
             yield Movement(verb, *leg, "" if verb == "draw" else first)
 
 def movements_of(entry: Entry, holds: dict[str, "Held"] | None = None) -> list[Movement]:
@@ -1050,7 +1084,7 @@ def movements_of(entry: Entry, holds: dict[str, "Held"] | None = None) -> list[M
     if verb in ("post", "void") and holds:
         held = holds[arguments[0]]
         kind, amount = ("capture", arguments[1]) if verb == "post" else ("void", None)
-        return [Movement(kind, held.source, held.target, amount or held.amount, memo, arguments[0])]
+        return [Movement(kind, held.sources[0], held.target, amount or held.amount, memo, arguments[0])]
     if verb == "reverse":
         id_, payment, amount = arguments
         legs = payment.arguments[1][::-1] if payment.verb == "linked" else [(*payment.arguments[:2], amount)]
@@ -1254,17 +1288,20 @@ def need_level(entry: Entry) -> None:
     if entry.outcome == "committed" and level_of(entry) > MAX_LEVEL:
         raise Newer(f"feature level {level_of(entry)}")
 
-def has_level_3_steps(operation: Operation) -> bool:
+def step_kinds(operation: Operation) -> set[int]:
+    """The kinds of its steps, and of those of the payments that it quotes."""
     if operation.verb != "transaction":
-        return False
+        return set()
     transaction = operation.arguments[1]
-    return (any(step.encoded[0] == KINDS["open"] or step.encoded[0] >= 64 for step in transaction.steps)
-            or any(map(has_level_3_steps, transaction.originals.values())))
+    return {step.encoded[0] for step in transaction.steps}.union(*map(step_kinds, transaction.originals.values()))
 
 def level_needed(entry: Entry) -> int:
     """The lowest level at which a chain may contain the request."""
     has_metadata = "metadata" in entry.json or "metadata" in entry.json.get("original", {})
-    if entry.verb in ("attest", "annotate") or "limit" in entry.json or has_level_3_steps(entry.operation):
+    kinds = step_kinds(entry.operation)
+    if SEVERAL in kinds:
+        return 6
+    if entry.verb in ("attest", "annotate") or "limit" in entry.json or kinds & {KINDS["open"], *range(64, SEVERAL)}:
         return 3
     return 2 if has_metadata or entry.operation.encoded[0] > 14 else 1
 
@@ -1292,15 +1329,38 @@ class Held:
     CODES = {"pending": 0, "posted": 1, "voided": 2, "expired": 3}
     TOO_LATE = {"posted": "already_posted", "voided": "already_voided", "expired": "pending_expired"}
 
-    def __init__(self, source, target, amount, expires, not_by):
-        self.source, self.target, self.amount, self.expires, self.not_by = source, target, amount, expires, not_by
+    def __init__(self, sources, parts, target, amount, expires, not_by):
+        self.sources, self.target, self.amount, self.expires, self.not_by = sources, target, amount, expires, not_by
         self.status, self.posted, self.partial, self.ended_by = "pending", 0, 0, ""
+        # For each source: the units that are held, and those that were captured. A list is replaced, never changed.
+        self.parts, self.captured = parts, [0] * len(sources)
+
+    def legs(self, shares: list[int]) -> list[tuple[str, str, Money]]:
+        """From, to and amount for each of these shares that is not 0."""
+        return [(source, self.target, self.amount._replace(units=units))
+                for source, units in zip(self.sources, shares) if units]
 
     def encode(self):
-        return (struct.pack(">BQ", self.CODES[self.status], self.expires) + sized("B", self.source)
+        payers = sized("B", self.sources[0])
+        if len(self.sources) > 1:
+            payers = bytes([0, len(self.sources)]) + b"".join(
+                sized("B", source) + struct.pack(">QQ", *units)
+                for source, *units in zip(self.sources, self.parts, self.captured))
+        return (struct.pack(">BQ", self.CODES[self.status], self.expires) + payers
                 + sized("B", self.target) + self.amount.encode() + struct.pack(">Q", self.posted)
                 + sized("B", self.ended_by) + sized("B", self.not_by)
                 + (struct.pack(">Q", self.partial) if self.partial else b""))
+
+def front(units: int, amounts: list[int]) -> list[int]:
+    """So many units of these amounts, each used up before the next."""
+    return [max(min(amount, units - sum(amounts[:at])), 0) for at, amount in enumerate(amounts)]
+
+def back(units: int, amounts: list[int]) -> list[int]:
+    """Likewise, the last one first."""
+    return front(units, amounts[::-1])[::-1]
+
+def plus(one: list[int], other: list[int], sign: int = 1) -> list[int]:
+    return [a + sign * b for a, b in zip(one, other)]
 
 def exceeds(limit: list[Money] | None, amounts: list[Money]) -> bool:
     """Whether these amounts together are more than a request's limit allows."""
@@ -1331,6 +1391,7 @@ class Bank:
         # By the id of a hold with partial posts: start, end and remainder of the captures that refunds by its id cover,
         # and the last such refund. The offsets of partial posts are in self.drawn.
         self.covered = {}
+        self.repaid = {}  # by the id of a hold on several accounts: what each of them got back
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
         self.due, self.held = [], {}
         self.level = self.block_level = 1
@@ -1445,22 +1506,41 @@ class Bank:
         self.members = after
         self.put(MEMBERS, after.encode())
 
-    def hold(self, entry, time):
-        source, target, amount, timeout, four_eyes = entry.arguments
-        refusal = "same_author" if four_eyes and not known(entry.by) else self.refusal(source, target, amount)
-        if refusal:
-            return refusal
-        held = Held(source, target, amount, min(time + timeout, U64), entry.by if four_eyes else "")
-        self.pendings[entry.id] = held
-        insort(self.due, (held.expires, entry.id))
-        self.held[source] = self.held.get(source, 0) + amount.units
-        self.touched.add(("pending", entry.id))
+    def divide(self, sources: list[str], target: str, amount: Money) -> list[int] | dict:
+        """What a hold or a raise reserves of each source; or else its refusal, as blame has it."""
+        shares = []
+        for source in sources:
+            if mismatch := self.mismatch(source, target, amount.asset):
+                return self.blame(mismatch, source, target, amount)
+            missing = amount.units - sum(shares)
+            available = max(self.account(source).balance - self.held.get(source, 0), 0)
+            share = amount._replace(units=missing if source == sources[-1] else min(available, missing))
+            if share.units and (refusal := self.refusal(source, target, share)):
+                return self.blame(refusal, source, target, share)
+            shares.append(share.units)
+        return shares
+
+    def hold(self, by: str, time: int, id_: str, sources: list[str], target: str, amount: Money, timeout: int,
+             four_eyes: bool) -> dict | None:
+        parts = {"refusal": "same_author"} if four_eyes and not known(by) else self.divide(sources, target, amount)
+        if isinstance(parts, dict):
+            return parts
+        held = Held(sources, parts, target, amount, min(time + timeout, U64), by if four_eyes else "")
+        self.pendings[id_] = held
+        insort(self.due, (held.expires, id_))
+        self.reserve(held, 1)
+        self.touched.add(("pending", id_))
+        return None
+
+    def reserve(self, held: Held, sign: int) -> None:
+        for source, units in zip(held.sources, held.parts):
+            self.held[source] = self.held.get(source, 0) + sign * units
 
     def end(self, id_, status, by=""):
         """The pending transfer holds its money no more, because of this request or its time."""
         held = self.pendings[id_]
         self.due.remove((held.expires, id_))
-        self.held[held.source] -= held.amount.units
+        self.reserve(held, -1)
         held.status, held.ended_by = status, by
         self.touched.add(("pending", id_))
 
@@ -1479,63 +1559,73 @@ class Bank:
             return Held.TOO_LATE.get(held.status, "pending_expired")
         return None
 
-    def resize(self, id_: str, amount: Money, expires: int) -> None:
-        """The hold stays pending, with this amount and expiry time."""
+    def resize(self, id_: str, parts: list[int], expires: int) -> None:
+        """The hold stays pending, with these parts and this expiry time."""
         held = self.pendings[id_]
         self.due.remove((held.expires, id_))
         insort(self.due, (expires, id_))
-        self.held[held.source] += amount.units - held.amount.units
-        held.amount, held.expires = amount, expires
+        self.reserve(held, -1)
+        held.parts, held.amount, held.expires = parts, held.amount._replace(units=sum(parts)), expires
+        self.reserve(held, 1)
         self.touched.add(("pending", id_))
 
-    def adjust(self, id_: str, amount: Money | None, timeout: int, time: int) -> str | None:
-        if refusal := self.unusable(id_, time):
-            return refusal
+    def adjust(self, id_: str, amount: Money | None, timeout: int, time: int) -> dict | None:
+        """Adjusts a usable hold. Returns the refusal, as blame does."""
         held = self.pendings[id_]
         amount, expires = amount or held.amount, min(time + timeout, U64) if timeout else held.expires
-        more = amount._replace(units=amount.units - held.amount.units)
+        more, parts = amount._replace(units=amount.units - held.amount.units), front(amount.units, held.parts)
         grows = more.units > 0 or expires > held.expires
         if amount.asset != held.amount.asset:
-            return "asset_mismatch"
+            return self.blame("asset_mismatch", held.sources[0], held.target, amount)
         if grows and held.not_by:
-            return "four_eyes_hold"
-        if grows and held.source in self.frozen:
-            return "account_frozen"
-        if more.units > 0 and (refusal := self.refusal(held.source, held.target, more)):
-            return refusal
-        return "balance_overflow" if held.posted + amount.units > I63 else self.resize(id_, amount, expires)
+            return {"refusal": "four_eyes_hold"}
+        if grows and (frozen := [leg for leg in held.legs(parts) if leg[0] in self.frozen]):
+            return self.blame("account_frozen", *frozen[0])
+        if more.units > 0:
+            if isinstance(raises := self.divide(held.sources, held.target, more), dict):
+                return raises
+            parts = plus(parts, raises)
+        if held.posted + amount.units > I63:
+            return {"refusal": "balance_overflow", "account": held.target}
+        return self.resize(id_, parts, expires)
+
+    def capture(self, entry: Entry, id_: str, amount: Money | None, is_partial: bool) -> dict | None:
+        """Posts a usable hold. Returns the refusal, as blame does."""
+        held = self.pendings[id_]
+        amount = amount or held.amount
+        if held.not_by and known(entry.by) in ("", held.not_by):
+            return {"refusal": "same_author"}
+        if amount.asset != held.amount.asset:
+            return self.blame("asset_mismatch", held.sources[0], held.target, amount)
+        if amount.units > held.amount.units:
+            return {"refusal": "exceeds_pending"}
+        shares = front(amount.units, held.parts)
+        for source, target, share in held.legs(shares):
+            payee = self.account(target)
+            refusal = ("account_closed" if payee.overdraft == CLOSED else "account_frozen" if source in self.frozen
+                       else "balance_overflow" if payee.balance + share.units > I63 else None)
+            if refusal:
+                return self.blame(refusal, source, target, share)
+            self.move(source, target, share.units)
+        if is_partial and amount.units < held.amount.units:
+            self.resize(id_, plus(held.parts, shares, -1), held.expires)
+        else:
+            self.end(id_, "posted", entry.id)
+        held.posted, held.captured = held.posted + amount.units, plus(held.captured, shares)
+        held.partial += amount.units if is_partial else 0
+        return None
 
     def settle(self, entry, time, limit=None):
-        """A post or a void."""
+        """A post or a void that is a single verb."""
         id_, *amount = entry.arguments
-        if refusal := self.unusable(id_, time):
+        held = self.pendings.get(id_)
+        if refusal := "unknown_pending" if held and len(held.sources) > 1 else self.unusable(id_, time):
             return refusal
-        held = self.pendings[id_]
         if entry.verb == "void":
             return self.end(id_, "voided", entry.id)
         if not amount[0] and exceeds(limit, [held.amount]):
             return "exceeds_limit"
-        amount, payee = amount[0] or held.amount, self.account(held.target)
-        if held.not_by and known(entry.by) in ("", held.not_by):
-            return "same_author"
-        if amount.asset != held.amount.asset:
-            return "asset_mismatch"
-        if amount.units > held.amount.units:
-            return "exceeds_pending"
-        if payee.overdraft == CLOSED:
-            return "account_closed"
-        if held.source in self.frozen:
-            return "account_frozen"
-        if payee.balance + amount.units > I63:
-            return "balance_overflow"
-        is_partial, rest = "final" in entry.operation.json, amount._replace(units=held.amount.units - amount.units)
-        if is_partial and rest.units:
-            self.resize(id_, rest, held.expires)
-        else:
-            self.end(id_, "posted", entry.id)
-        held.posted += amount.units
-        held.partial += amount.units if is_partial else 0
-        self.move(held.source, held.target, amount.units)
+        return (self.capture(entry, id_, amount[0], False) or {}).get("refusal")
 
     def reverse(self, by, id_, payment, amount):
         if self.requests.get(id_) != payment.digest():
@@ -1648,8 +1738,9 @@ class Bank:
                 taken += share
         return {"refusal": "balance_overflow", "account": target} if taken > I63 else None
 
-    def step(self, entry: Entry, step: Operation, time: int, effects: list[tuple]) -> dict | None:
+    def step(self, entry: Entry, number: int, time: int, effects: list[tuple]) -> dict | None:
         """Executes a step. Appends part, from, to and amount of its effects; returns its refusal, as blame does."""
+        *earlier, step = entry.arguments[1].steps[:number + 1]
         if step.verb == "reverse":
             return self.refund(entry, *step.arguments, "force" in step.json, effects)
         if step.verb == "transfer":
@@ -1665,20 +1756,27 @@ class Bank:
         if step.verb == "pending":
             if id_ in self.requests or id_ in self.pendings:
                 return {"refusal": "hold_id_taken"}
-            self.save(self.held, arguments[0])
-            single = entry._replace(id=id_, operation=step._replace(arguments=arguments))
-            return self.blame(self.hold(single, time), *arguments[:3])
-        if not (held := self.pendings.get(id_)):
-            return {"refusal": "unknown_pending"}
-        self.save(self.held, held.source)
-        self.save(self.accounts, held.source, held.target)
-        leg = held.source, held.target, (None if step.verb == "void" else arguments[0]) or held.amount
-        if step.verb == "adjust":
-            refusal = self.adjust(*step.arguments, time)
+            self.save(self.held, *arguments[0])
+            failure = self.hold(entry.by, time, *step.arguments)
+            if not failure and "sources" in step.json:
+                effects += [(0, *leg) for leg in self.pendings[id_].legs(self.pendings[id_].parts)]
+            return failure
+        if refusal := self.unusable(id_, time):
+            return {"refusal": refusal}
+        held = self.pendings[id_]
+        self.save(self.held, *held.sources)
+        self.save(self.accounts, *held.sources, held.target)
+        before, captured, is_partial = held.parts, held.captured, "final" in step.json
+        if step.verb == "void":
+            failure, used = self.end(id_, "voided", entry.id), before
+        elif step.verb == "adjust":
+            failure, used = self.adjust(*step.arguments, time), held.parts
         else:
-            refusal = self.settle(entry._replace(operation=step), time)
-        effects.append((int("final" in step.json and held.status == "posted"), *leg))
-        return self.blame(refusal, *leg)
+            failure, used = self.capture(entry, *step.arguments, is_partial), plus(held.captured, captured, -1)
+        effects += [(int(is_partial and held.status == "posted"), *leg) for leg in held.legs(used)]
+        if not is_partial and any(each.verb in ("pending", "adjust") and each.arguments[0] == id_ for each in earlier):
+            effects += [(RELEASED, *leg) for leg in held.legs([part * (not use) for part, use in zip(before, used)])]
+        return failure
 
     def offset(self, id_: str, number: int, part: str | tuple) -> int | None:
         """The sum of the captures before this part, if it is a capture of a hold with partial posts."""
@@ -1686,7 +1784,7 @@ class Bank:
             return None
         if not part.amount:
             return self.pendings[part.hold].partial
-        return sum(before.units for step, _, before in self.drawn.get(id_, []) if step == number)
+        return sum(before.units for step, at, before in self.drawn.get(id_, []) if (step, at) == (number, 0))
 
     def paid(self, id_: str, number: int, part: str | tuple, place: int | None) -> tuple[str, list, list]:
         """The payee of a part; its payers with their amounts; and key, place and ceiling of each of its totals.
@@ -1699,12 +1797,29 @@ class Bank:
             return target, [(source, amount)], [(id_, place, amount.units)]
         hold = part if isinstance(part, str) else part.hold
         held = self.pendings[hold]
-        units, totals = held.posted, [(hold, None, held.posted)]
+        shares, totals = held.captured, [(hold, None, held.posted)]
         if (offset := self.offset(id_, number, part)) is not None:
-            units = part.amount.units if part.amount else held.posted - held.partial
+            if not part.amount:
+                shares = front(held.posted - held.partial, held.parts)
+            elif len(held.sources) == 1:
+                shares = [part.amount.units]
+            else:
+                taken = {at: share.units for step, at, share in self.drawn[id_] if step == number}
+                shares = [taken.get(1 + at, 0) for at in range(len(held.sources))]
             start = self.covered.get(hold, (0,))[0]
-            totals.append((id_, place, offset + units - max(offset, start)))
-        return held.target, [(held.source, held.amount._replace(units=units))], totals
+            totals.append((id_, place, offset + sum(shares) - max(offset, start)))
+        paid = [(source, held.amount._replace(units=units)) for source, units in zip(held.sources, shares)]
+        return held.target, paid, totals
+
+    def repay(self, hold: str, own: list[int] | None, units: int) -> list[int]:
+        """Divides a refund among a hold's several payers. own: what is left of each share of the capture it names."""
+        repaid = self.repaid.get(hold, [0] * len(self.pendings[hold].sources))
+        owed = plus(self.pendings[hold].captured, repaid, -1)
+        shares = back(units, list(map(min, own or owed, owed)))
+        shares = plus(shares, back(units - sum(shares), plus(owed, shares, -1)))
+        self.save(self.repaid, hold)
+        self.repaid[hold] = plus(repaid, shares)
+        return shares
 
     def remainder(self, key: str, place: int | None, ceiling: int) -> int:
         total, _, *by_part = self.returned.get(key, (0, ""))
@@ -1744,14 +1859,15 @@ class Bank:
             units = asked.units if asked else left
             if units > left:
                 return {"refusal": "exceeds_original"}
-            # The shares lie end to end, and this refund takes the stretch from left - units to left.
-            end = sum(share.units for _, share in shares)
-            for source, share in reversed(shares):
-                back, end = min(end, left) - max(end - share.units, left - units), end - share.units
-                if back > 0:
-                    if failure := self.pay(target, source, share._replace(units=back), force):
+            # The last payer is repaid first, so what is left belongs to the first ones.
+            own = front(left, [share.units for _, share in shares])
+            is_divided = hold and len(shares) > 1
+            divided = self.repay(hold, None if offset is None else own, units) if is_divided else back(units, own)
+            for (source, share), part_units in reversed(list(zip(shares, divided))):
+                if part_units:
+                    if failure := self.pay(target, source, share._replace(units=part_units), force):
                         return failure
-                    effects.append((number, target, source, share._replace(units=back)))
+                    effects.append((number, target, source, share._replace(units=part_units)))
             for key, place, _ in totals:
                 self.count_refund(key, place, units, entry.id)
             self.save(self.covered, hold)
@@ -1769,9 +1885,9 @@ class Bank:
             effects = []
             if "final" in step.json and (held := self.pendings.get(step.arguments[0])) and held.posted:
                 drawn.append((number, 0, held.amount._replace(units=held.posted)))
-            failure = self.step(entry, step, time, effects)
+            failure = self.step(entry, number, time, effects)
             if not failure and step.verb in ("post", "reverse", "draw") and "amount" not in step.json:
-                unstated += [amount for *_, amount in effects]
+                unstated += [amount for part, *_, amount in effects if not is_release(step, {"part": part})]
                 failure = {"refusal": "exceeds_limit"} if exceeds(limit, unstated) else None
             if failure:
                 self.undo()
@@ -1781,6 +1897,13 @@ class Bank:
                 effect = {"step": number, "part": part, "from": source, "to": target}
                 result.setdefault("effects", []).append(effect | amount.json())
                 drawn += [(number, part, amount)] if step.verb == "draw" else []
+                if "final" in step.json and len(held.sources) > 1:
+                    drawn.append((number, 1 + held.sources.index(source), amount))
+        limit_size = 0 if limit is None else 1 + sum(len(most.encode()) for most in limit)
+        if not has_room(entry.operation, limit_size, len(result.get("effects", []))):
+            self.undo()
+            self.touched = touched
+            return "too_many_effects", {}
         if drawn:
             self.drawn[entry.id] = drawn
         touched |= self.touched
@@ -1817,7 +1940,8 @@ class Bank:
         elif verb in ("transfer", "linked"):
             refusal = self.transfers([arguments] if verb == "transfer" else arguments[1])
         elif verb == "pending":
-            refusal = self.hold(entry, time)
+            failure = self.hold(entry.by, time, entry.id, [arguments[0]], *arguments[1:])
+            refusal = failure and failure["refusal"]
         elif verb in ("post", "void"):
             refusal = self.settle(entry, time, limit_of(entry.json))
         elif verb == "member":
@@ -1844,6 +1968,8 @@ class Bank:
         if drawn := self.drawn.get(of):
             shares = b"".join(bytes([step, position]) + share.encode() for step, position, share in drawn)
             value = struct.pack(">QH", U64, len(drawn)) + shares + value
+        if repaid := self.repaid.get(of):
+            value = b"\xfe" * 8 + struct.pack(f">B{len(repaid)}Q", len(repaid), *repaid) + value
         return state_leaf(returned_key(of), value)
 
     def root_after(self, entries, height, time, blinding=None):
@@ -1887,7 +2013,7 @@ class Format3Bank(Bank):
         if kind == "account":
             return state_leaf(account_key(of), self.accounts[of].balance.to_bytes(16, "big", signed=True))
         held = self.pendings[of]
-        value = (struct.pack(">BQ", Held.CODES[held.status], held.expires) + sized("B", held.source)
+        value = (struct.pack(">BQ", Held.CODES[held.status], held.expires) + sized("B", held.sources[0])
                  + sized("B", held.target) + struct.pack(">QQ", held.amount.units, held.posted))
         return state_leaf(pending_key(of), value)
 
@@ -2172,7 +2298,9 @@ def action_of(operation: Operation) -> str:
     """What a request or a step asks for, without its legs or steps."""
     verb, arguments, fields = operation.verb, operation.arguments, operation.json
     if fields.get("op") == "hold":
-        return f"hold {movement(*arguments[1:4])} as {arguments[0]}"
+        id_, sources, target, amount = arguments[:4]
+        several = f"{amount} for {target} from {', then '.join(sources)}"
+        return f"hold {several if len(sources) > 1 else movement(sources[0], target, amount)} as {id_}"
     if word := {"transfer": "transfer", "credit": "deposit", "debit": "withdraw", "pending": "hold"}.get(verb):
         return f"{word} {movement(*arguments[:3])}"
     if verb == "post":
@@ -2217,11 +2345,11 @@ def effect_fact(step: Operation, effect: dict) -> tuple[str, str]:
     text = movement(effect["from"], effect["to"], amount_of(effect))
     if step.verb == "reverse":
         return "refunded", f"{text} (part {effect['part']} of {step.arguments[0]})"
-    if step.verb == "void":
+    if is_release(step, effect):
         return "released", release(effect["from"], effect["to"], amount_of(effect))
     if "final" in step.json:
         text += " (nothing is left: the hold has ended)" if effect["part"] else " (the hold stays open)"
-    return {"draw": "drawn", "adjust": "now held"}.get(step.verb, "captured"), text
+    return {"draw": "drawn", "pending": "held", "adjust": "now held"}.get(step.verb, "captured"), text
 
 def operation_facts(operation: Operation, prefix: str = "", executed: int | None = None) -> Facts:
     """A request or an original, with its legs, steps and metadata. The prefix stands before each action."""
@@ -2251,16 +2379,17 @@ def payments_of(movements: list[Movement]) -> list[Movement]:
     return [each for each in movements if each.kind not in ("hold", "adjust", "void")]
 
 def still_held(movements: list[Movement]) -> list[Movement]:
-    """The holds that these movements create or adjust and do not end, each with the amount that is left."""
+    """The holds that these movements create or adjust and do not end, with what is left of each payer's part."""
     holds = {}
     for each in movements:
+        part = each.hold, each.source
         if each.kind in ("hold", "adjust"):
-            holds[each.hold] = each
+            holds[part] = each
         elif each.kind in ("capture", "void"):
-            holds.pop(each.hold, None)
-        elif each.kind == "partial_capture" and (held := holds.get(each.hold)):
-            holds[each.hold] = held._replace(amount=Money(held.amount.units - each.amount.units, held.amount.asset))
-    return list(holds.values())
+            holds.pop(part, None)
+        elif each.kind == "partial_capture" and (held := holds.get(part)):
+            holds[part] = held._replace(amount=Money(held.amount.units - each.amount.units, held.amount.asset))
+    return [each for each in holds.values() if each.amount.units > 0]
 
 def reason_of(outcome: str) -> str:
     return REASONS.get(outcome, outcome.replace("_", " "))

@@ -65,6 +65,16 @@ func start(t *testing.T) *raftbank.Client {
 	return raftbanktest.New(t, "--asset", "EUR", "--accounts", "ada:100,promo:3,shop:0,fees:0").Client
 }
 
+func TestHoldOnSeveralAccounts(t *testing.T) {
+	bank := start(t)
+	ride := raftbank.DrawHold{From: []string{"promo", "ada"}, To: "shop", Amount: "10", ExpiresIn: time.Hour}
+	equal(t, must(bank.DrawHold(ctx, "ride", ride)).Effects[1].Amount, "7.00")
+	equal(t, must(bank.Capture(ctx, "paid", raftbank.Capture{Hold: "ride", Amount: "4"})).Effects[1].Amount, "1.00")
+	equal(t, must(bank.GetHold(ctx, "ride")).Sources.List(), "[{promo 0.00 3.00 3.00} {ada 0.00 1.00 7.00}]")
+	found := all(bank.FindAccounts(ctx, raftbank.AccountQuery{MinBalance: "0.01", MaxBalance: "4"}))
+	equal(t, []any{len(found), found[0].Balance}, "[1 4.00]")
+}
+
 func TestPayments(t *testing.T) {
 	bank := start(t)
 	equal(t, must(bank.DryRun().Transfer(ctx, "..", pay("50"))).DryRun, true)

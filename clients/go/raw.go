@@ -22,6 +22,26 @@ func (p *Pairs) UnmarshalJSON(data []byte) error {
 // MarshalJSON writes that object.
 func (p Pairs) MarshalJSON() ([]byte, error) { return json.Marshal(p.Map()) }
 
+// HoldSources is a JSON array of the parts of a hold. Like [Pairs], it keeps its struct comparable.
+type HoldSources string
+
+// List returns the parts in order, or nil if the hold has one account.
+func (s HoldSources) List() (parts []HoldSource) {
+	if json.Unmarshal([]byte(s), &parts) != nil {
+		return nil
+	}
+	return parts
+}
+
+// UnmarshalJSON accepts an array of parts.
+func (s *HoldSources) UnmarshalJSON(data []byte) error {
+	*s = HoldSources(data)
+	return json.Unmarshal(data, new([]HoldSource))
+}
+
+// MarshalJSON writes that array.
+func (s HoldSources) MarshalJSON() ([]byte, error) { return json.Marshal(s.List()) }
+
 // decode also sets a result's Raw. An UnmarshalJSON method would take over every struct that embeds the result.
 func decode(data []byte, result any) error {
 	switch result := result.(type) {

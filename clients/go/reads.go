@@ -67,6 +67,24 @@ func (c *Client) AllAccounts(ctx context.Context) iter.Seq2[Account, error] {
 	return c.accounts(ctx, nil)
 }
 
+// AccountQuery selects accounts. The bounds of the balance are inclusive, and apply in every asset.
+type AccountQuery struct {
+	// Prefix is as in [Client.Accounts].
+	Prefix                 Filter
+	MinBalance, MaxBalance Filter
+}
+
+// FindAccounts iterates over the accounts that match every criterion, ordered by name.
+func (c *Client) FindAccounts(ctx context.Context, wanted AccountQuery) iter.Seq2[Account, error] {
+	query, err := filtered(nil, criterion{"Prefix", "prefix", wanted.Prefix},
+		criterion{"MinBalance", "min_balance", wanted.MinBalance},
+		criterion{"MaxBalance", "max_balance", wanted.MaxBalance})
+	if err != nil {
+		return failing[Account](err)
+	}
+	return c.accounts(ctx, query)
+}
+
 // GetHold returns a hold, whether it is open or has ended.
 func (c *Client) GetHold(ctx context.Context, id string) (*HoldState, error) {
 	return get[HoldState](ctx, c, "holds/*", id, nil)

@@ -110,6 +110,16 @@ type HoldState struct {
 	NotBy string `json:"not_by,omitempty"`
 	// Metadata is set by [Client.GetHold], and in the event that ends the hold.
 	Metadata Pairs `json:"metadata,omitempty"`
+	// Sources is set for a hold on several accounts. From is then the first of them.
+	Sources HoldSources `json:"sources,omitempty"`
+}
+
+// HoldSource is one account's part of a hold. The amounts mean the same as in [HoldState].
+type HoldSource struct {
+	Account  string `json:"account"`
+	Held     Amount `json:"held"`
+	Captured Amount `json:"posted"`
+	Amount   Amount `json:"amount"`
 }
 
 // Verb is the kind of a request or an event. There are more than these, and later versions may add some.

@@ -2,8 +2,8 @@ package raftbank
 
 import "time"
 
-// Step is part of a [Client.Transaction]: a [Transfer], [Hold], [Capture], [CaptureAll], [Adjust], [Void], [Refund],
-// [RefundAll], [Draw], [Sweep] or [Open]. Each also has a method of [Client] that executes it alone.
+// Step is part of a [Client.Transaction]: a [Transfer], [Hold], [DrawHold], [Capture], [CaptureAll], [Adjust], [Void],
+// [Refund], [RefundAll], [Draw], [Sweep] or [Open]. Each also has a method of [Client] that executes it alone.
 //
 // The field Asset is optional in all of them: if the amount would be in another asset, nothing is executed. A Memo is
 // free text of up to 256 bytes.
@@ -31,6 +31,17 @@ type Hold struct {
 	ExpiresIn time.Duration
 	// FourEyes requires that someone other than its creator captures it.
 	FourEyes bool
+}
+
+// DrawHold is a [Hold] on up to 8 accounts, which give in order as in a [Draw]. It reserves the whole amount or nothing.
+type DrawHold struct {
+	ID          string
+	From        []string
+	To          string
+	Amount      Amount
+	Asset, Memo string
+	ExpiresIn   time.Duration
+	FourEyes    bool
 }
 
 // Capture pays an amount of a hold, and releases the rest.
@@ -125,6 +136,11 @@ func (s Transfer) encode() (string, *fields) {
 func (s Hold) encode() (string, *fields) {
 	body := described(s.Asset, s.Memo).required("id", s.ID).required("from", s.From).required("to", s.To)
 	return "hold", body.amount(s.Amount).expiresIn(s.ExpiresIn).flag("four_eyes", s.FourEyes)
+}
+
+func (s DrawHold) encode() (string, *fields) {
+	_, body := Draw{From: s.From, To: s.To, Amount: s.Amount, Asset: s.Asset, Memo: s.Memo}.encode()
+	return "hold", body.required("id", s.ID).expiresIn(s.ExpiresIn).flag("four_eyes", s.FourEyes)
 }
 
 func (s Capture) encode() (string, *fields) {

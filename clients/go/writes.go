@@ -42,10 +42,22 @@ func (c *Client) Withdraw(ctx context.Context, id string, cash Cash, options ...
 
 // Hold reserves money. The id becomes the hold's.
 func (c *Client) Hold(ctx context.Context, id string, hold Hold, options ...WriteOption) (*Committed, error) {
-	if hold.ID != "" && hold.ID != id {
-		return nil, invalid("bad_id", "the hold gets the id of the write, not %s", quoted(hold.ID)).of(id)
-	}
+	stated := hold.ID
 	hold.ID = id
+	return c.placeHold(ctx, id, stated, hold, options)
+}
+
+// DrawHold reserves money from several accounts. The id becomes the hold's.
+func (c *Client) DrawHold(ctx context.Context, id string, hold DrawHold, options ...WriteOption) (*Committed, error) {
+	stated := hold.ID
+	hold.ID = id
+	return c.placeHold(ctx, id, stated, hold, options)
+}
+
+func (c *Client) placeHold(ctx context.Context, id, stated string, hold Step, options []WriteOption) (*Committed, error) {
+	if stated != "" && stated != id {
+		return nil, invalid("bad_id", "the hold gets the id of the write, not %s", quoted(stated)).of(id)
+	}
 	body := bodyOf(hold)
 	delete(body.values, "id")
 	return c.write(ctx, id, "holds", body, options)

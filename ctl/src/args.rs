@@ -1,11 +1,14 @@
 //! Arguments that several commands share, and their parsers.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
 use raftbank_client::bodies::Amount;
 use raftbank_client::{ApiError, request_id, when};
 use raftbank_ledger::{Day, RequestId, TIMEOUT_MS_MAX};
+
+use crate::submit::random_id;
 
 /// The `--id` flag of a write.
 #[derive(Clone, Debug, Default, Args)]
@@ -14,9 +17,16 @@ pub struct IdArg {
     /// result; ids never expire. Default: a random id, printed before the request is sent.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub id: Option<String>,
+    #[arg(skip)]
+    generated: OnceLock<RequestId>,
 }
 
 impl IdArg {
+    /// The id, or else 128 random bits, which stay the same.
+    pub fn or_generated(&self) -> Result<RequestId, ApiError> {
+        Ok(self.given()?.unwrap_or_else(|| self.generated.get_or_init(random_id).clone()))
+    }
+
     /// The id, unless it is left to be generated.
     pub fn given(&self) -> Result<Option<RequestId>, ApiError> {
         self.id.as_deref().map(request_id).transpose()

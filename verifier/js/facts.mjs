@@ -1,7 +1,7 @@
 // What a proof shows, row by row. `bankctl verify-receipt` and verify.py print the same rows.
 import { U64, base64, hex, textOf } from "./bytes.mjs";
 import { money } from "./money.mjs";
-import { endsOf, paymentsOf, stillHeld } from "./movements.mjs";
+import { endsOf, isRelease, paymentsOf, stillHeld } from "./movements.mjs";
 import { DATED, sortedKeys } from "./request.mjs";
 
 /** The refusals whose code is not plain English once its underscores are spaces. */
@@ -75,7 +75,8 @@ const ACTIONS = {
   put: of => `set key ${quotedBytes(of.key_base64)} to ${quotedBytes(of.value_base64)}`,
   linked: () => "make these transfers, all or none",
   pending: of => `hold ${movement(of, of.from, of.to)}`,
-  hold: of => `${ACTIONS.pending(of)} as ${of.id}`,
+  hold: of => (of.sources ? `hold ${money(of)} for ${of.to} from ${of.sources.join(", then ")}` : ACTIONS.pending(of))
+    + ` as ${of.id}`,
   post: of => `capture ${of.amount ? money(of) : "all"} of hold ${of.pending ?? of.hold}`
     + (of.final === false ? " as a partial capture, keeping the rest held" : ""),
   adjust: of => of.amount ? `adjust hold ${of.hold} to ${money(of)}` : `adjust the expiry of hold ${of.hold}`,
@@ -118,11 +119,11 @@ function actionRows(label, of, { prefix, time }) {
 function effectRow(step, effect) {
   const text = movement(effect, effect.from, effect.to);
   if (step.op === "reverse") return ["refunded", `${text} (part ${effect.part} of ${step.request})`];
-  if (step.op === "void") return ["released", release(effect, effect.from, effect.to)];
+  if (isRelease(step, effect)) return ["released", release(effect, effect.from, effect.to)];
   if (step.final === false) {
     return ["captured", `${text} (${effect.part ? "nothing is left: the hold has ended" : "the hold stays open"})`];
   }
-  return [{ draw: "drawn", adjust: "now held" }[step.op] ?? "captured", text];
+  return [{ draw: "drawn", hold: "held", adjust: "now held" }[step.op] ?? "captured", text];
 }
 
 function stepRows(step, number, effects, how) {

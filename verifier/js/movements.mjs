@@ -24,17 +24,21 @@ export function movementsOf(request) {
   return request.steps?.flatMap((step, position) => stepMovements(step, position, request)) ?? [];
 }
 
-/** The holds that these movements create or adjust and do not end, each with the amount that is left. */
+/** The holds that these movements create or adjust and do not end, with what is left of each payer's part. */
 export function stillHeld(movements) {
   const holds = new Map();
   for (const each of movements) {
-    const held = holds.get(each.hold);
-    if (["hold", "adjust"].includes(each.kind)) holds.set(each.hold, each);
-    if (["capture", "void"].includes(each.kind)) holds.delete(each.hold);
-    if (each.kind === "partial_capture" && held) holds.set(each.hold, withUnits(held, unitsOf(held) - unitsOf(each)));
+    const part = `${each.hold} ${each.from}`, held = holds.get(part);
+    if (["hold", "adjust"].includes(each.kind)) holds.set(part, each);
+    if (["capture", "void"].includes(each.kind)) holds.delete(part);
+    if (each.kind === "partial_capture" && held) holds.set(part, withUnits(held, unitsOf(held) - unitsOf(each)));
   }
-  return [...holds.values()];
+  return [...holds.values()].filter(each => unitsOf(each) > 0n);
 }
+
+/** Whether an effect of this step gives up all of one payer's part of a hold. */
+export const isRelease = (step, { part }) =>
+  step.op === "void" || part === 2 && ["post", "adjust"].includes(step.op) && step.final !== false;
 
 function movementOf(kind, of, links) {
   const [from, to] = endsOf(of);
@@ -43,14 +47,15 @@ function movementOf(kind, of, links) {
 }
 
 function stepMovements(step, position, { effects = [], originals = [] }) {
-  if (step.op === "transfer" || step.op === "hold") return [movementOf(step.op, step, { hold: step.id })];
+  if (step.from) return [movementOf(step.op, step, { hold: step.id })];
   return effects.filter(effect => effect.step === position).map(effect => {
     const moved = { ...effect, memo: step.memo, force: step.force };
     if (step.op === "reverse") {
       return movementOf("refund", moved, { refunds: step.request, hold: refundedHold(step, effect, originals) });
     }
+    if (isRelease(step, effect)) return movementOf("void", moved, { hold: step.hold });
     const capture = step.final === false && !effect.part ? "partial_capture" : "capture";
-    return movementOf(step.op === "post" ? capture : step.op, moved, { hold: step.hold });
+    return movementOf(step.op === "post" ? capture : step.op, moved, { hold: step.hold ?? step.id });
   });
 }
 

@@ -7,7 +7,8 @@ const OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account
   "unknown_member", "key_in_use", "votes_already", "change_under_way", "last_voter", "too_many_members",
   "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets", "too_many_assets",
   "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author", "date_ahead",
-  "account_frozen", "period_closed", "period_not_past", "hold_id_taken", "four_eyes_hold", "exceeds_limit"];
+  "account_frozen", "period_closed", "period_not_past", "hold_id_taken", "four_eyes_hold", "exceeds_limit",
+  "too_many_effects"];
 export const DATED = ["transfer", "credit", "debit", "linked", "post", "reverse", "draw"];
 const REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"];
 const STEPS_MAX = 128, SOURCES_MAX = 8, NO_STEP = 255, HAS_METADATA = 0x80;
@@ -133,11 +134,25 @@ const CHANGES = {
   refound: of => [of.integer("number", 2, 65_535), of.hash("identity")],
 };
 
+/** The sources and the payee of a draw or a hold. */
+function sources(of, op, least) {
+  const all = of.take("sources", "object"), count = Array.isArray(all) ? all.length : 0;
+  need(count >= least && count <= SOURCES_MAX, `a ${op} must have ${least} to ${SOURCES_MAX} sources`);
+  const names = all.map(source => new Members({ source }).name("source"));
+  need(new Set([...all, of.source.to]).size === count + 1, `a ${op} names an account twice`);
+  const emptied = of.has("amount") ? all.slice(0, -1) : all;
+  need(!emptied.some(source => /^world(:|$)/.test(source)), `a ${op} would empty a world account`);
+  return [[count], ...names, of.name("to")];
+}
+
 /** The bytes of each step, its kind first. */
 const STEPS = {
   open: of => [[1], ...terms(of)],
   transfer: of => [[of.marked("force", true) ? 64 : 2], ...transfer(of)],
-  hold: of => [[7], of.name("id"), ...hold(of)],
+  hold(of) {
+    if (!of.has("sources")) return [[7], of.name("id"), ...hold(of)];
+    return [[69], of.name("id"), ...sources(of, "hold", 2), of.amount(), of.memo(), of.timeout(), of.flag("four_eyes")];
+  },
   post(of) {
     const isPartial = of.marked("final", false);
     return [[isPartial ? 67 : 8], of.name("hold"), isPartial ? of.amount() : of.amountOrAll(), of.memo()];
@@ -147,15 +162,7 @@ const STEPS = {
     const kind = of.marked("force", true) ? 65 : 14, part = of.has("step") ? stepNumber(of) : [NO_STEP];
     return [[kind], of.name("request"), part, of.amountOrAll(), of.memo()];
   },
-  draw(of) {
-    const sources = of.take("sources", "object"), count = Array.isArray(sources) ? sources.length : 0;
-    need(count >= 1 && count <= SOURCES_MAX, `a draw must have 1 to ${SOURCES_MAX} sources`);
-    const names = sources.map(source => new Members({ source }).name("source"));
-    need(new Set([...sources, of.source.to]).size === count + 1, "a draw names an account twice");
-    const emptied = of.has("amount") ? sources.slice(0, -1) : sources;
-    need(!emptied.some(source => /^world(:|$)/.test(source)), "a draw would empty a world account");
-    return [[66, count], ...names, of.name("to"), of.amountOrAll(), of.memo()];
-  },
+  draw: of => [[66], ...sources(of, "draw", 1), of.amountOrAll(), of.memo()],
   adjust(of) {
     need(of.has("amount") || of.has("timeout_ms"), "an adjust step has neither an amount nor a timeout");
     return [[68], of.name("hold"), of.amountOrAll(), of.has("timeout_ms") ? of.timeout() : number(8, 0)];

@@ -7,6 +7,7 @@ from .answers import (
     Event,
     Hold,
     HoldChange,
+    HoldSource,
     Match,
     Movement,
     Page,
@@ -34,8 +35,8 @@ from .proofs import InvalidProof, ProvenMovement, Verdict, verify
 
 __all__ = [
     "Account", "Adjust", "Amount", "AsyncBank", "AsyncEvents", "Balance", "Bank", "BankError", "Capture", "CaptureAll",
-    "Committed", "Draw", "Effect", "Event", "Events", "Hold", "HoldChange", "IdReused", "InvalidProof", "Match",
-    "Movement", "NewHold", "NotExecuted", "Open", "Page", "Payment", "PaymentAmount", "Post", "Posting",
+    "Committed", "Draw", "Effect", "Event", "Events", "Hold", "HoldChange", "HoldSource", "IdReused", "InvalidProof",
+    "Match", "Movement", "NewHold", "NotExecuted", "Open", "Page", "Payment", "PaymentAmount", "Post", "Posting",
     "ProvenMovement", "RecordedRefund", "RecordedStep", "Refund", "Refundable", "Refused", "Request", "Statement",
     "StatementPage", "Status", "Step", "Sweep", "Total", "Transfer", "TrialBalance", "TurnoverRow", "Unknown",
     "Verdict", "Void", "WrongUsage", "verify",

@@ -144,6 +144,16 @@ class HoldChange(_Result):
 
 
 @dataclass(frozen=True)
+class HoldSource(_Result):
+    """One account's part of a hold on several accounts. The amounts mean the same as those of the `Hold`."""
+
+    account: str
+    amount: Decimal
+    held: Decimal
+    posted: Decimal
+
+
+@dataclass(frozen=True)
 class _HoldFields(_MovementFields):
     id: str = ""
     status: str = ""  # "pending", "posted", "voided" or "expired"
@@ -160,6 +170,7 @@ class Hold(Movement, _HoldFields):
     changes: list[HoldChange] = field(default_factory=list, hash=False)  # the latest 200; set by `Bank.request`
     more_changes: bool = False  # older ones were omitted
     metadata: Mapping[str, str] = field(default_factory=dict, compare=False)  # set by `Bank.get_hold` and in events
+    sources: list[HoldSource] = field(default_factory=list, hash=False)  # if it has several; `from_` is the first
 
 
 @dataclass(frozen=True)

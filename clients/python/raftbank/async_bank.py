@@ -21,6 +21,7 @@ from .inputs import (
     flag_json,
     given,
     leg_json,
+    sources_json,
     step_json,
     transfer_json,
     unforced,
@@ -133,12 +134,15 @@ class AsyncBank(Reports):
 
     # Holds
 
-    async def hold(self, from_: str, to: str, amount: Amount, seconds: int, memo: str = "", *, four_eyes: bool = False,
-                   id: Optional[str] = None, asset: Optional[str] = None, metadata: Optional[Metadata] = None,
-                   dry_run: bool = False) -> Committed:
-        """Reserves money until the hold is captured, voided or expires. `four_eyes` lets only others capture it."""
-        body = {**transfer_json(Transfer(from_, to, amount, memo, asset=asset)), "expires_in_s": seconds,
-                "four_eyes": four_eyes}
+    async def hold(self, from_: Sources, to: str, amount: Amount, seconds: int, memo: str = "", *,
+                   four_eyes: bool = False, id: Optional[str] = None, asset: Optional[str] = None,
+                   metadata: Optional[Metadata] = None, dry_run: bool = False) -> Committed:
+        """Reserves money until the hold is captured, voided or expires. `four_eyes` lets only others capture it.
+
+        `from_` may list up to 8 accounts, which give in order, as in `draw`.
+        """
+        body = {**transfer_json(Transfer("", to, amount, memo, asset=asset)), "from": sources_json(from_),
+                "expires_in_s": seconds, "four_eyes": four_eyes}
         return await self._write("holds", body, id, metadata, dry_run)
 
     async def capture(self, hold: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,

@@ -73,7 +73,7 @@ class NewHold:
     """A step that creates a hold. It is captured or voided by its `id`, which no request may have."""
 
     id: str
-    from_: str
+    from_: Sources  # up to 8 accounts, in order, as in a `Draw`
     to: str
     amount: Amount
     seconds: int
@@ -222,7 +222,7 @@ def step_json(step: Step) -> dict[str, Any]:
         return _draw_json(step)
     body: dict[str, Any]
     if isinstance(step, NewHold):
-        body = {"op": "hold", "id": checked_id(step.id), "from": step.from_, "to": step.to,
+        body = {"op": "hold", "id": checked_id(step.id), "from": sources_json(step.from_), "to": step.to,
                 "amount": amount_text(step.amount), "expires_in_s": step.seconds, "four_eyes": step.four_eyes}
     elif isinstance(step, Post):
         body = {"op": "post", "hold": step.hold, "amount": amount_text(given("amount", step.amount)),
@@ -243,12 +243,16 @@ def captured_amount(amount: Optional[Amount]) -> Amount:
     return amount
 
 
+def sources_json(sources: Sources) -> Union[str, list[str]]:
+    if not isinstance(sources, Sequence):  # a set has another order in the process that retries
+        raise TypeError(f"{reprlib.repr(sources)} is neither an account nor a list of accounts")
+    return sources if isinstance(sources, str) else list(sources)
+
+
 def _draw_json(step: Union[Draw, Sweep]) -> dict[str, Any]:
     if isinstance(step, Draw) and step.amount is None:
         raise TypeError("a draw needs an amount; to move all that is available, use a sweep")
-    if not isinstance(step.from_, Sequence):  # a set has another order in the process that retries
-        raise TypeError(f"{reprlib.repr(step.from_)} is neither an account nor a list of accounts")
-    sources = [step.from_] if isinstance(step.from_, str) else list(step.from_)
+    sources = [step.from_] if isinstance(step.from_, str) else sources_json(step.from_)
     body = present({"from": sources, "to": step.to, "memo": step.memo, "asset": step.asset})
     if isinstance(step, Sweep):
         return {"op": "sweep", **body}

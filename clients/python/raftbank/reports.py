@@ -24,7 +24,7 @@ from .answers import (
 from .client import Client, segment, target
 from .errors import NotExecuted, WrongUsage
 from .events import AsyncEvents
-from .inputs import OMITTED, Amount, Metadata, When, amount_text, given, metadata_json, when_text
+from .inputs import OMITTED, Amount, Metadata, Sources, When, amount_text, given, metadata_json, sources_json, when_text
 
 T = TypeVar("T")
 PAGE_MAX = 1_000
@@ -52,9 +52,12 @@ class Reports(Client):
             return read(Balance, await self._ask(f"accounts/{segment(account)}"))
         return read(Account, await self._ask(f"accounts/{segment(account)}", {"at": when_text(at)}))
 
-    def accounts(self, *, prefix: str = OMITTED, at: Optional[When] = None) -> AsyncIterator[Account]:
-        """Iterates over all accounts, or those under `prefix`, ordered by name."""
-        query = {"prefix": given("prefix", prefix), "at": when_text(at), "limit": PAGE_MAX}
+    def accounts(self, *, prefix: str = OMITTED, at: Optional[When] = None, min_balance: Amount = OMITTED,
+                 max_balance: Amount = OMITTED) -> AsyncIterator[Account]:
+        """Iterates over all accounts, or those under `prefix`, ordered by name. The bounds are inclusive."""
+        query = {"prefix": given("prefix", prefix), "at": when_text(at), "limit": PAGE_MAX,
+                 "min_balance": amount_text(given("min_balance", min_balance)),
+                 "max_balance": amount_text(given("max_balance", max_balance))}
         return _items(lambda after: self._page(Account, "accounts", "accounts", {"after": after, **query}))
 
     async def trial_balance(self, at: Optional[When] = None) -> TrialBalance:
@@ -118,16 +121,17 @@ class Reports(Client):
 
     def turnover(self, prefix: str = OMITTED, from_: Optional[When] = None, to: Optional[When] = None, *,
                  group: Literal["account", "day", "month", "counterpart"] = "account",
-                 exact: bool = False) -> AsyncIterator[TurnoverRow]:
+                 exact: bool = False, exclude: Sources = ()) -> AsyncIterator[TurnoverRow]:
         """Iterates over the money in and out of all accounts, or of those under `prefix`, by `group` and asset.
 
         `from_` and `to` are inclusive value dates such as "2026-11-30". Rows whose figures are all zero are left out.
-        With `exact`, `prefix` is the whole name of one account: "shop" then leaves out "shop:eu".
+        With `exact`, `prefix` is the whole name of one account: "shop" then leaves out "shop:eu". The movements to and
+        from the account or accounts in `exclude` are left out, such as closing entries.
         """
         if exact and prefix is OMITTED:
             raise TypeError("exact=True needs the name of an account")
         query = {"account" if exact else "prefix": given("prefix", prefix), "from": when_text(from_),
-                 "to": when_text(to), "group": group}
+                 "to": when_text(to), "group": group, "exclude": sources_json(exclude)}
         return _items(lambda after: self._page(TurnoverRow, "turnover", "rows", {"after": after, **query}))
 
     def search(self, text: str = OMITTED, *, account: str = OMITTED, amount: Amount = OMITTED, by: str = OMITTED,

@@ -25,20 +25,24 @@ class Marketplace(unittest.TestCase):
     def test_the_books_survive_a_killed_leader_and_agree_with_hledger(self):
         with Cluster("--asset", "EUR") as cluster:
             token, printed = cluster.add_token("finance", "--role", "approve"), []
-            with Bank(cluster.url, cluster.token, timeout=60) as bank, Bank(cluster.url, token, timeout=60) as approver:
-                for line in marketplace.month(bank, approver):
+            forcing = cluster.add_token("disputes", "--role", "pay,cash,force")
+            with Bank(cluster.url, cluster.token, timeout=60) as bank, \
+                    Bank(cluster.url, token, timeout=60) as approver, \
+                    Bank(cluster.url, forcing, timeout=60) as disputes:
+                for line in marketplace.month(bank, approver, disputes):
                     printed.append(line)
                     if line.startswith("hold"):
                         killed = cluster.kill_leader()
                 self.assertEqual(printed, PRINTED)
                 self.assertNotEqual(bank.status().leader, killed)
-                books = {row.account: row.balance for row in bank.accounts()}
+                books = {row.account: row.balance for row in bank.accounts() if row.balance}
 
             token_of_ada = cluster.add_token("ada", "--role", "spend", "--account", "buyer:ada", "--ids", "ada:")
             with Bank(cluster.url, token_of_ada, timeout=60) as ada:
                 self.assertIn("".join(f"    {line}\n" for line in buyer.visit(ada)) + "\n", GUIDE + "\n")
 
-            environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "APPROVER_TOKEN": token}
+            environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "APPROVER_TOKEN": token,
+                           "DISPUTES_TOKEN": forcing}
             again = subprocess.check_output([sys.executable, marketplace.__file__], cwd=cluster.dir.parent,
                                             env=environment, text=True, timeout=120)
             self.assertEqual(again.splitlines(), PRINTED)

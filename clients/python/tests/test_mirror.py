@@ -109,6 +109,15 @@ class Mirror(unittest.TestCase):
             copy.kill()
         self.check_links()
 
+    def test_a_hold_on_several_accounts_has_a_row_for_each_share(self):
+        self.bank.hold(["promo", "alice"], "shop", 9, 3600, id="ride")
+        self.bank.capture("ride", 7, id="paid")
+        self.bank.refund("paid", 3, id="back")
+        self.catch_up()
+        self.assert_same_balances()
+        self.assertEqual(self.query("SELECT request, amount FROM movements WHERE hold = 'ride' ORDER BY 1, 2"),
+                         [("back", 1), ("back", 2), ("paid", 2), ("paid", 5)])
+
     def test_it_works_under_a_publication_and_without_the_right_to_create(self) -> None:
         self.database.execute("CREATE PUBLICATION everything FOR ALL TABLES")
         self.catch_up()

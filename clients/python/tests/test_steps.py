@@ -106,6 +106,18 @@ class RealBank(unittest.TestCase):
         self.assertEqual(list(bank.events(steps[-1].cursor, follow=False)), [])
         self.assertEqual(list(bank.events(from_=both.height, account="shop", follow=False)), [])
 
+    def test_a_hold_on_several_accounts(self):
+        bank = self.bank
+        self.open("kim:promo", 3)
+        self.open("kim:cash", 50)
+        held = bank.hold(["kim:promo", "kim:cash"], "shop", 10, 3600, id="ride")
+        self.assertEqual(effects(held), [("kim:promo", "shop", 3), ("kim:cash", "shop", 7)])
+        bank.capture("ride", 4, final=False)
+        self.assertEqual([(each.account, each.held, each.posted) for each in bank.get_hold("ride").sources],
+                         [("kim:promo", 0, 3), ("kim:cash", 6, 1)])
+        self.assertEqual([each.account for each in bank.accounts(prefix="kim:", max_balance=0)], ["kim:promo"])
+        self.assertEqual([(each.in_, each.out) for each in bank.turnover("kim:", exclude="funds")], [(0, 1), (0, 3)])
+
     def test_a_hold_is_adjusted_and_captured_in_parts(self) -> None:
         bank = self.bank
         self.open("guest", 200)

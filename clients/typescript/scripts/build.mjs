@@ -63,6 +63,7 @@ function restoreUnions(schemas) {
   const oneOf = (name, ...variants) => (schemas[name] = { description: schemas[name].description, oneOf: variants });
   oneOf("Amount", { type: "string" }, { type: "integer" });
   oneOf("Sources", schemas.Sources, { type: "string" });
+  for (const hold of [schemas.NewHold, schemas.HoldStep]) hold.properties.from = named("Sources");
   oneOf("RowResult", named("WrittenBody"), named("Problem"));
   oneOf("NewStep", ...schemas.NewStep.oneOf.map(({ $ref }) => schemas[$ref.split("/").pop()]));
   schemas.BalanceBody.allOf[1].required.push("available", "held", "local", "pending");

@@ -37,7 +37,7 @@ const RESERVED_HEADERS = new RegExp("^(accept|accept-encoding|authorization|conn
 /** Leaving one of these out changes what is paid, or how often, so `undefined` does not count as left out. */
 const NEVER_UNDEFINED = ["amount", "step", "id", "final"];
 /** Leaving one of these out of a read selects everything, so an empty one does not count as left out. */
-const FILTERS = ["account", "amount", "by", "metadata", "prefix", "q"];
+const FILTERS = ["account", "amount", "by", "max_balance", "metadata", "min_balance", "prefix", "q"];
 const TLS_FIELDS = ["ca", "cert", "key"];
 /** Node fires a longer timer at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;

@@ -16,6 +16,16 @@ subscribe("http.client.response.finish", ({ request, response }) => {
   if (response.statusCode < 300) succeeded.push(`${request.method} ${request.path.split("?")[0]}`);
 });
 
+test("a hold on several accounts", async () => {
+  const held = await bank.hold({ id: "ride", ...pay("10", ["promo", "ada"]), expires_in_s: 3600 });
+  assert.deepEqual(amounts(held.effects), ["3.00", "7.00"]);
+  assert.deepEqual((await bank.getHold("ride")).sources.map((each) => each.held), ["3.00", "7.00"]);
+  await bank.void({ hold: "ride" });
+  const found = [];
+  for await (const each of bank.accounts({ min_balance: "0.01", max_balance: "4" })) found.push(each.account);
+  assert.deepEqual(found, ["promo"]);
+});
+
 test("payments", async () => {
   assert.equal((await bank.transfer({ id: "..", ...pay("50"), dry_run: true })).dry_run, true);
   assert.equal((await bank.transfer({ id: "..", ...pay("10"), metadata: { order: "a&b c" } })).balances.ada, "90.00");

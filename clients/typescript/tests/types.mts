@@ -6,6 +6,7 @@ export async function use(bank: Bank, maybe: string | undefined, error: unknown)
   await bank.transaction({ id: "t", steps, metadata: { order: "17" } });
   await bank.receipt("t", { account: "ada" });
   await bank.export({ format: "chain", from: 0, to: new Date() });
+  await bank.hold({ from: ["promo:ada", "ada"], to: "shop", amount: "5.00", expires_in_s: 60 });
   const { effects, balances } = await bank.draw({ from: ["promo:ada", "ada"], to: "shop", amount: "5.00" });
   const stale: boolean | undefined = (await bank.request("t")).stale;
   // @ts-expect-error It is a boolean, and not `any`.

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, HELD_ROWS_MAX};
 use raftbank_client::text::visible;
-use raftbank_client::words::{counted, duration};
+use raftbank_client::words::{counted, duration, listed};
 use raftbank_client::{Moved, NodeClient};
 use raftbank_ledger::{
-    Account, AccountState, Asset, Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata,
-    Operation, Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
+    Account, AccountState, Asset, Attestation, Effect, Entry, EntryLine, HoldPart, Leg, LineKind, MemberChange,
+    Metadata, Operation, Outcome, Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction,
+    movements,
 };
 
 /// A request's or a step's verb as the commands name it. The chain, JSON and CSV keep the released names.
@@ -109,9 +110,11 @@ fn steps(transaction: &Transaction) -> Vec<String> {
             _ => String::new(),
         };
         lines.push(format!("{number}: {}{id}  {}", verb(step.op()), arguments(step)));
-        let note = if kind.moves_money() { String::new() } else { format!("  {}", kind.participle()) };
-        let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
-        lines.extend(effects.map(|Effect { from, to, amount, .. }| format!("   {from} -> {to}  {amount}{note}")));
+        for effect @ Effect { from, to, amount, .. } in transaction.effects_of(number) {
+            let kind = if effect.is_release_by(step) { LineKind::Void } else { kind };
+            let note = if kind.moves_money() { String::new() } else { format!("  {}", kind.participle()) };
+            lines.push(format!("   {from} -> {to}  {amount}{note}"));
+        }
     }
     lines
 }
@@ -126,9 +129,9 @@ fn arguments(step: &Step) -> String {
         Step::Transfer(Leg { from, to, amount, .. }) | Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
             format!("{from} -> {to}  {amount}")
         }
-        Step::Hold { leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes, .. } => {
+        Step::Hold { from, to, amount, timeout_ms, four_eyes, .. } => {
             let eyes = if *four_eyes { ", needs a second person's approval" } else { "" };
-            format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms))
+            format!("{} -> {to}  {amount}  for {}{eyes}", names(from), duration(*timeout_ms))
         }
         Step::Post { hold, amount: Some(amount), .. } => format!("{amount} of {hold}"),
         Step::Post { hold, amount: None, .. } => format!("all of {hold}"),
@@ -136,7 +139,7 @@ fn arguments(step: &Step) -> String {
         Step::Open { account, asset, overdraft } => with_overdraft(account, *asset, *overdraft),
         Step::Draw { from, to, amount, .. } => {
             let amount = amount.map_or("all that is available".to_owned(), |amount| amount.to_string());
-            format!("{} -> {to}  {amount}", from.iter().map(Account::as_str).collect::<Vec<_>>().join(", "))
+            format!("{} -> {to}  {amount}", names(from))
         }
         Step::PartialPost { hold, amount, .. } => format!("{amount} of {hold}, keeping the rest held"),
         Step::Adjust { hold, amount, timeout_ms } => {
@@ -145,6 +148,16 @@ fn arguments(step: &Step) -> String {
         }
     };
     with_memo(text + forced(step.is_forced()), step.memo())
+}
+
+fn names(accounts: &[Account]) -> String {
+    accounts.iter().map(Account::as_str).collect::<Vec<_>>().join(", ")
+}
+
+/// What a hold reserves of each account that has a part in it.
+pub fn held_parts(hold: &Pending) -> String {
+    let part = |part: HoldPart| Some(format!("{} of {}", hold.amount.with_units(part.amount)?.number(), part.account));
+    listed(&hold.parts().filter_map(part).collect::<Vec<_>>())
 }
 
 /// The mark that follows a forced movement.
@@ -167,7 +180,7 @@ pub fn effects(entry: &Entry) -> Vec<String> {
     };
     let lines = entry.lines(&[]);
     let mut texts = Vec::new();
-    for (number, step) in transaction.steps.iter().enumerate().filter(|(_, step)| step.leg().is_none()) {
+    for (number, step) in transaction.steps.iter().enumerate().filter(|(_, step)| step.terms().is_none()) {
         let own = if transaction.steps.len() > 1 { format!("step {number} ") } else { String::new() };
         if matches!(step, Step::Draw { .. }) && transaction.effects_of(number).is_empty() {
             texts.push(format!("{own}found nothing to sweep"));
@@ -204,8 +217,8 @@ pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, Ap
         if row.entry.outcome != Outcome::Committed {
             return Vec::new();
         }
-        let lines = row.lines().into_iter();
-        lines.filter(|line| line.kind == LineKind::Hold).filter_map(|line| line.hold.cloned()).collect()
+        let steps = row.entry.request.steps();
+        steps.iter().filter_map(|step| if let Step::Hold { id, .. } = step { Some(id.clone()) } else { None }).collect()
     };
     let ids: Vec<_> = rows.iter().flat_map(placed).map(|id| id.to_string()).collect();
     let mut holds = BTreeMap::new();

@@ -88,7 +88,7 @@ pub async fn send_built(context: &mut Context, write: WriteArgs, date: DateArg, 
 
 /// Builds the request from an operation and the write flags.
 pub fn build(write: &WriteArgs, date: DateArg, operation: Operation) -> Result<Request, Failure> {
-    let id = write.id.given()?.unwrap_or_else(random_id);
+    let id = write.id.or_generated()?;
     Ok(with_metadata(request(id, date.date, operation)?, NewMetadata(write.meta.meta.clone()))?)
 }
 

@@ -10,7 +10,7 @@ use raftbank_client::api::{AccountQuery, When};
 use raftbank_client::bodies::{
     AccountBody, AccountsBody, Amount, BalanceBody, BalanceThenBody, NewMetadata, NewStep, PostingBody,
 };
-use raftbank_client::{AccountPage, Form, ReportPrefix, TrialBalance, account, prefix};
+use raftbank_client::{AccountPage, Form, ReportPrefix, TrialBalance, account, balance_range, prefix};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -75,6 +75,12 @@ struct Accounts {
     limit: Option<usize>,
     /// Return only these accounts: `sales` covers `sales:eu`, and `sales*` also `salestax`.
     prefix: Option<String>,
+    /// Return only accounts with at least this balance, such as `-20` or `5.00`, in whichever asset.
+    #[param(pattern = "^-?[0-9]{1,19}(\\.[0-9]{1,18})?$")]
+    min_balance: Option<String>,
+    /// Return only accounts with at most this balance.
+    #[param(pattern = "^-?[0-9]{1,19}(\\.[0-9]{1,18})?$")]
+    max_balance: Option<String>,
     /// Return the balances as they were then: a value date such as `2026-11-30`, a time, or a height (`block:120`).
     at: Option<String>,
 }
@@ -137,7 +143,8 @@ async fn list(
     let at = past_moment(&caller, query.at.as_deref()).await?;
     let prefix = query.prefix.as_deref().map(prefix).transpose()?;
     let patterns = prefix.as_ref().map(ReportPrefix::patterns).unwrap_or_default();
-    let query = AccountQuery { after, limit, patterns, ..AccountQuery::default() };
+    let balances = balance_range(query.min_balance.as_deref(), query.max_balance.as_deref())?;
+    let query = AccountQuery { after, limit, patterns, balances, ..AccountQuery::default() };
     let AccountPage { height, rows, more, sums, frozen } = match at {
         None => app.accounts(query, rights).await?,
         Some(at) => accounts_at(&caller, &query, &prefix.unwrap_or_default(), at).await?,
@@ -168,7 +175,9 @@ async fn accounts_at(
         |_, _| {},
         |row| {
             let name = row.account.as_str();
-            if name > query.after.as_str() && prefix.matches(&row.account) && caller.token.rights.sees(&row.account) {
+            let is_wanted =
+                prefix.matches(&row.account) && query.balances.includes(row.state.balance, row.state.asset.decimals());
+            if name > query.after.as_str() && is_wanted && caller.token.rights.sees(&row.account) {
                 if rows.len() < query.limit as usize { rows.push((row.account, row.state)) } else { more += 1 }
             }
         },

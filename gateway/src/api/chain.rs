@@ -126,14 +126,17 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 async fn request(State(app): State<Arc<App>>, caller: Caller, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress, freshness) = shown_now(&app, &caller, &id).await?;
     let client = caller.client().reading(freshness);
-    let (row, calendar) = tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
+    let (mut row, calendar) =
+        tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
+    let rights = &caller.token.rights;
+    rights.redact_row(&mut row);
     let mut lines = visible_lines(&caller, &row);
     retain_lines_of(&id, &row.entry.request.id, &mut lines);
-    let summary = Summary::of(&row.entry, &lines, &progress, calendar.today());
+    let summary = Summary::of(&row.entry, &lines, &progress, calendar.today(), |account| rights.sees(account));
     let mut body = RequestBody::with_payment(&shown, &summary, &calendar);
     let is_refused = body.entry.operation.failure.is_some();
     let lines = if is_refused { row.lines() } else { Vec::new() };
-    caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found), &lines);
+    rights.redact_request(&mut body, caller.wrote(&shown.found), &lines);
     body.stale = freshness.is_stale().then_some(true);
     Ok(json(&body, None))
 }

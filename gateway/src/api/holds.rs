@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
-use raftbank_client::bodies::{HoldBody, HoldsBody, NewMetadata, NewStep, null_as_default, optional_amount, pairs};
+use raftbank_client::bodies::{
+    HoldBody, HoldsBody, NewMetadata, NewStep, Sources, null_as_default, optional_amount, pairs,
+};
 use raftbank_client::ledger::{Account, RequestId};
 use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
@@ -35,9 +37,9 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewHold {
-    /// The account to debit.
-    #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
-    pub from: String,
+    /// The account to debit, or several in order.
+    #[schema(schema_with = Sources::name_or_list)]
+    pub from: Sources,
     /// The account to credit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub to: String,
@@ -126,7 +128,8 @@ pub struct HoldsPage {
 
 /// Create a hold.
 ///
-/// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
+/// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id. With
+/// several accounts in `from`, it reserves the whole amount or nothing, and `effects` has the part of each.
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(WriteParams), responses(Writes))]
 async fn hold(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewHold>) -> Result<Done, Problem> {
     let NewHold { from, to, amount, asset, expires_in_s, memo, four_eyes, metadata } = body;
@@ -184,7 +187,7 @@ pub async fn open_holds(
     loop {
         let page = client.held(of.map(ToString::to_string), after).await;
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
-        page.rows.retain(|(_, pending)| rights.sees(&pending.from) || rights.sees(&pending.to));
+        page.rows.retain_mut(|(_, hold)| rights.visible_hold(hold).map(|visible| *hold = visible).is_some());
         if !page.rows.is_empty() || page.next.is_none() {
             // The cursor names the last visible hold, because the node's cursor could name a foreign one.
             if page.next.is_some() {

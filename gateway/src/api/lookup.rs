@@ -109,7 +109,7 @@ pub async fn payment(caller: &Caller, id: &str, freshness: Option<Consistency>) 
     let read = |client: NodeClient| async move {
         let mut payment = client.payment(id, patterns).await?;
         for row in payment.related.iter_mut().chain([&mut payment.request]) {
-            rights.redact_control(&mut row.entry.request);
+            rights.redact_row(row);
         }
         let visibility = match access(caller, &payment.found) {
             Access::Granted => Visibility::Visible,
@@ -122,7 +122,7 @@ pub async fn payment(caller: &Caller, id: &str, freshness: Option<Consistency>) 
         Ok((visibility, payment))
     };
     let mut payment = settle(caller, id, freshness, read).await?;
-    rights.redact_drawn_parts(&payment.found.entry.request, &mut payment.refundable);
+    rights.redact_shares(&mut payment.refundable);
     Ok(payment)
 }
 
@@ -189,7 +189,7 @@ async fn visibility(caller: &Caller, id: &RequestId, found: &Found) -> Result<Vi
         Access::Granted => Ok(Visibility::Visible),
         Access::ByRow => {
             let mut row = caller.client().resolved(found).await?;
-            caller.token.rights.redact_control(&mut row.entry.request);
+            caller.token.rights.redact_row(&mut row);
             Ok(Visibility::of(caller.token.rights.sees_row(&row)))
         }
         Access::ByEntry => {

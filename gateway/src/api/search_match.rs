@@ -9,7 +9,7 @@ use crate::rights::Rights;
 
 /// Redacts a row that the node has found, and returns whether what is left matches.
 pub fn redact_and_match(row: &mut Moved, query: &SearchQuery, rights: &Rights) -> bool {
-    rights.redact_control(&mut row.entry.request);
+    rights.redact_row(row);
     let sees = |account: &Account| rights.sees(account);
     rights.sees_row(row) && Matcher::new(query).restricted(&sees).matches_row(row)
 }

@@ -13,7 +13,7 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Checked, span_on};
+use super::input::{Checked, span_on, with_repeated};
 use super::json;
 use super::paging::limit;
 use super::responses::Lookups;
@@ -37,6 +37,9 @@ struct TurnoverParams {
     prefix: Option<String>,
     /// Sum exactly this account, in place of `prefix`.
     account: Option<String>,
+    /// Leave out the movements to and from this account, such as closing entries. Opening balances still include them.
+    /// Repeatable.
+    exclude: Option<Vec<String>>,
     /// The first value date, such as `2026-11-01`. Default: the start of the ledger.
     from: Option<String>,
     /// The last value date, inclusive. Default: today, or `from` if that is later.
@@ -81,6 +84,18 @@ pub async fn report(
     Ok(report)
 }
 
+/// Reads the accounts that a report leaves out.
+///
+/// # Errors
+/// A name is invalid, or is one that the caller may see and that no account has.
+pub async fn excluded(caller: &Caller, names: Vec<&str>) -> Result<Vec<Account>, Problem> {
+    let accounts = names.into_iter().map(account).collect::<Result<Vec<_>, _>>()?;
+    for name in accounts.iter().filter(|name| caller.token.rights.sees(name)) {
+        caller.client().account_details(name, true).await.map_err(|error| Problem::from(error).of_lookup())?;
+    }
+    Ok(accounts)
+}
+
 /// Sum money in and out for a period.
 ///
 /// Payments count on their value date. A payment between two of the selected accounts counts as money out and as money
@@ -88,7 +103,12 @@ pub async fn report(
 /// first one.
 #[utoipa::path(get, path = "/v1/turnover", tag = "reports", params(TurnoverParams),
     responses((status = 200, description = "One page of rows.", body = TurnoverBody), Lookups))]
-async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverParams>>) -> Result<Response, Problem> {
+async fn turnover(
+    caller: Caller,
+    Checked(Query(pairs)): Checked<Query<Vec<(String, String)>>>,
+) -> Result<Response, Problem> {
+    let (query, exclude) = with_repeated(pairs, "exclude")?;
+    let query = TurnoverParams { exclude: Some(exclude), ..query };
     let limit = limit(query.limit, ROWS_MAX, ROWS_MAX)?;
     let client = caller.client();
     let permit = caller.long_read().await?;
@@ -96,7 +116,9 @@ async fn turnover(caller: Caller, Checked(Query(query)): Checked<Query<TurnoverP
     let calendar = client.calendar().await?;
     let span = span_on(&calendar, query.from.as_deref(), query.to.as_deref())?;
     let group = query.group.unwrap_or_default();
-    let report = report(&caller, query.prefix.as_deref(), query.account.as_deref(), span, &group, &calendar).await?;
+    let mut report =
+        report(&caller, query.prefix.as_deref(), query.account.as_deref(), span, &group, &calendar).await?;
+    report.excluded = excluded(&caller, query.exclude.iter().flatten().map(String::as_str).collect()).await?;
     let page = client.turnover(&report, query.after.as_deref(), limit, |_, _| {}).await?;
     let mut body = TurnoverBody::new(&report, page.height, &page.rows, page.next);
     body.account = query.account;

@@ -207,10 +207,13 @@ fn draft<'a>(id: &'a RequestId, date: Option<Day>, steps: &'a [NewStep], form: F
 fn invalid_step(StepError { step, error }: StepError, steps: &[NewStep], form: Form) -> Problem {
     let Some(number) = step else { return error.into() };
     let mut problem = Problem::from(error).of_lookup();
-    if let NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } = &steps[number]
-        && problem.code == codes::UNKNOWN_ACCOUNT
-    {
-        problem.account = Some(if form == Form::Deposit { to } else { from }.clone());
+    if problem.code == codes::UNKNOWN_ACCOUNT {
+        problem.account = match &steps[number] {
+            NewStep::Transfer { to, .. } if form == Form::Deposit => Some(to.clone()),
+            NewStep::Transfer { from, .. } => Some(from.clone()),
+            NewStep::Hold { from, .. } => from.0.first().cloned(),
+            _ => problem.account,
+        };
     }
     match form {
         Form::Transaction => problem.in_step(number),

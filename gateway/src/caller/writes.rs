@@ -68,8 +68,8 @@ impl Caller {
         };
         match step {
             _ if rights.sees_all() => Ok(()),
-            NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } => may_pay(from, to),
-            NewStep::Draw { from, to, .. } | NewStep::Sweep { from, to, .. } => {
+            NewStep::Transfer { from, to, .. } => may_pay(from, to),
+            NewStep::Draw { from, to, .. } | NewStep::Sweep { from, to, .. } | NewStep::Hold { from, to, .. } => {
                 from.0.iter().try_for_each(|source| may_pay(source, to))
             }
             NewStep::Open { account, .. } => {
@@ -154,7 +154,7 @@ impl Caller {
         rights.sees_request(request, &lines)
     }
 
-    /// The current state of a hold, and its metadata. It fails where a capture would, so that it discloses no more.
+    /// The current state of a hold as the token may see it, and its metadata. It fails where a capture would, so that it discloses no more.
     ///
     /// # Errors
     /// It does not exist, the caller has no access to it, or no node responds.
@@ -173,17 +173,15 @@ impl Caller {
             hold => hold?,
         };
         let metadata = facts.entries.get(id).map(|placing| placing.entry.request.metadata.clone());
-        Ok((hold.clone(), metadata.unwrap_or_default()))
+        let hold = self.token.rights.visible_hold(hold).expect("the token sees one of its parties");
+        Ok((hold, metadata.unwrap_or_default()))
     }
 
     fn visible_hold<'a>(&self, id: &RequestId, facts: &'a Facts) -> Result<&'a Pending, Problem> {
         let rights = &self.token.rights;
         if let Some(hold) = facts.holds.get(id) {
-            return if rights.sees(&hold.from) || rights.sees(&hold.to) {
-                Ok(hold)
-            } else {
-                Err(self.deny_foreign(id, facts))
-            };
+            let is_visible = hold.parties().any(|account| rights.sees(account));
+            return if is_visible { Ok(hold) } else { Err(self.deny_foreign(id, facts)) };
         }
         // That a foreign request is no hold would say what kind it is.
         match self.visible_entry(id, facts) {

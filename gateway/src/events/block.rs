@@ -13,6 +13,7 @@ use serde_json::json;
 use super::body::{self, Described, EventBody};
 use super::cursor::Cursor;
 use super::holds::{self, Holds};
+use super::shares::HoldShares;
 use crate::position::Position;
 use crate::rights::Rights;
 
@@ -47,6 +48,8 @@ struct Event {
     accounts: Vec<Account>,
     /// As in [`Described`].
     refused: Option<Box<Entry>>,
+    /// Likewise.
+    shares: Option<Box<HoldShares>>,
     /// The prefix of an attestation. Tokens that cover it receive the event.
     prefix: Option<Box<Prefix>>,
     /// For a step: how many steps of its transaction follow it.
@@ -84,7 +87,7 @@ impl Event {
             return Cow::Borrowed(&self.data);
         }
         let mut body: EventBody = serde_json::from_str(&self.data).expect("it was serialized from one");
-        body.redact(self.refused.as_deref(), rights);
+        body.redact(self.refused.as_deref(), self.shares.as_deref(), rights);
         Cow::Owned(serde_json::to_string(&body).unwrap_or_default())
     }
 }
@@ -187,7 +190,8 @@ impl Events {
             let shared = event.shared_json().map(|json| json.len() / Arc::strong_count(json)).sum::<usize>();
             // It may hold a copy of the request.
             let refused = event.refused.as_ref().map_or(0, |_| size_of::<Entry>() + event.data.len());
-            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts) + refused
+            let shares = event.shares.as_deref().map_or(0, HoldShares::bytes);
+            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts) + refused + shares
         };
         size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
     }
@@ -207,6 +211,7 @@ impl Events {
                 metadata: None,
                 accounts: Vec::new(),
                 refused: None,
+                shares: None,
                 prefix: None,
                 steps_after: None,
                 opens: false,
@@ -224,7 +229,7 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calend
     let local_day = Some(calendar.day_of(header.time_ms)).filter(|day| *day != Day::of(header.time_ms));
     let mut all = Vec::with_capacity(expired.len() + block.entries.len());
     let mut push = |described, metadata: Option<Arc<str>>, prefix, day: Option<Day>| {
-        let Described { mut body, accounts, refused, hold_metadata } = described;
+        let Described { mut body, accounts, refused, shares, hold_metadata } = described;
         if let Some(day) = day {
             body.entry.operation.date.get_or_insert_with(|| day.to_string());
         }
@@ -232,7 +237,7 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds, calend
         let steps_after = body.step.zip(body.step_count).map(|(step, count)| count - step - 1);
         let opens = body.entry.operation.verb == "open";
         let mut event =
-            Event { data, metadata, hold_metadata, accounts, refused, prefix, steps_after, opens, checksum: 0 };
+            Event { data, metadata, hold_metadata, accounts, refused, shares, prefix, steps_after, opens, checksum: 0 };
         event.checksum = event.compute_checksum();
         all.push(event);
     };

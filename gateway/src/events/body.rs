@@ -13,15 +13,16 @@ use std::sync::Arc;
 
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
-    Account, Entry, EntryLine, Header, HoldRef, LineKind, Metadata, Outcome, Pending, RelatedHold, Request, RequestId,
-    Step, Transaction,
+    Account, Entry, EntryLine, Header, HoldRef, Leg, LineKind, Metadata, Outcome, Pending, RelatedHold, Request,
+    RequestId, Step, Transaction,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
 use super::holds::Holds;
-use crate::rights::{Rights, draw_behind, involves_draw};
+use super::shares::{HoldShares, ShareBody};
+use crate::rights::{Rights, draw_behind, has_sources};
 
 /// A ledger event.
 #[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
@@ -37,6 +38,11 @@ pub struct EventBody {
     pub time_ms: u64,
     /// Every movement of money that the request caused.
     pub movements: Vec<LegBody>,
+    /// For a hold on several accounts, its captures and its adjustments: each account's share of the amount. `from` is
+    /// then the first of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub sources: Option<Vec<ShareBody>>,
     /// The hold as it was created, or as it ended: posted, voided or expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<HoldBody>,
@@ -66,15 +72,20 @@ pub(super) struct Described {
     pub body: EventBody,
     /// The accounts that it concerns.
     pub accounts: Vec<Account>,
-    /// A refused transaction that names the sources of a draw, which not every token may read.
+    /// A refused transaction that names the sources of a draw or a hold, which not every token may read.
     pub refused: Option<Box<Entry>>,
+    /// For an event about a hold on several accounts.
+    pub shares: Option<Box<HoldShares>>,
     /// The JSON of `hold_metadata`. `accounts` are then those of the hold, so whoever gets the event may read the hold.
     pub hold_metadata: Option<Arc<str>>,
 }
 
 impl EventBody {
     /// Removes what a token that is restricted to accounts may not see.
-    pub(super) fn redact(&mut self, refused: Option<&Entry>, rights: &Rights) {
+    pub(super) fn redact(&mut self, refused: Option<&Entry>, shares: Option<&HoldShares>, rights: &Rights) {
+        if let Some(shares) = shares {
+            shares.fill_in(self, |account| rights.sees(account));
+        }
         if let Some(mut entry) = refused.cloned() {
             rights.redact_control(&mut entry.request);
             let date = self.entry.operation.date.take();
@@ -92,8 +103,9 @@ pub(super) fn of_expiry(header: &Header, id: &RequestId, hold: &Pending, holds: 
     let body = EventBody { hold: Some(HoldBody::new(id, hold)), ..plain(header, bare_entry(id, "expire")) };
     Described {
         body,
-        accounts: vec![hold.from.clone(), hold.to.clone()],
+        accounts: hold.parties().cloned().collect(),
         refused: None,
+        shares: HoldShares::of(id, hold, &[]),
         hold_metadata: holds.metadata.get(id).cloned(),
     }
 }
@@ -143,7 +155,7 @@ impl<'a> EventBuilder<'a> {
         let request = &self.entry.request;
         let mut event = self.event(EntryBody::from(self.entry), lines);
         event.accounts.extend(request.operation.managed_accounts().cloned());
-        if involves_draw(request) {
+        if has_sources(request) {
             event.refused = Some(Box::new(self.entry.clone()));
         }
         event
@@ -175,10 +187,27 @@ impl<'a> EventBuilder<'a> {
             Step::Draw { from, to, .. } if lines.is_empty() => event.accounts.extend(from.iter().chain([to]).cloned()),
             _ => {}
         }
+        self.divide(&mut event, step, lines);
         event.body.transaction = Some(request.id.to_string());
         event.body.step = Some(number);
         event.body.forced = step.is_forced().then_some(true);
         event
+    }
+
+    /// Completes the event of a step, if that places or uses a hold on several accounts.
+    fn divide(&self, event: &mut Described, step: &Step, lines: &[EntryLine<'_>]) {
+        let Some(line) = lines.first().filter(|line| line.refunds.is_none()) else { return };
+        let Some((id, hold)) = line.hold.zip(self.hold_of(line)) else { return };
+        event.shares = HoldShares::of(id, &hold, if line.kind == LineKind::Void { &[] } else { lines });
+        let Some(shares) = &event.shares else { return };
+        event.body.entry.operation.pending = (line.kind != LineKind::Hold).then(|| id.to_string());
+        shares.fill_in(&mut event.body, |_| true);
+        // These can release a part, which then has no line.
+        if line.kind.ends_hold() {
+            event.accounts.extend(hold.parties().cloned());
+        } else if matches!(step, Step::Adjust { amount: Some(_), .. }) {
+            event.accounts.extend(hold.from.iter().cloned());
+        }
     }
 
     /// The event that has this body and these lines.
@@ -189,18 +218,24 @@ impl<'a> EventBuilder<'a> {
             body: EventBody { movements, hold, step_count: self.step_count, ..plain(self.header, body) },
             accounts: lines.iter().flat_map(EntryLine::accounts).cloned().collect(),
             refused: None,
+            shares: None,
             hold_metadata: lines.first().and_then(|line| self.metadata_of_changed_hold(line)),
         }
     }
 
     fn placed_or_ended_hold(&self, line: &EntryLine<'_>) -> Option<HoldBody> {
+        let is_described =
+            line.kind == LineKind::Hold || line.kind.ends_hold() && self.entry.outcome == Outcome::Committed;
+        let hold = if is_described { self.hold_of(line)? } else { return None };
+        Some(HoldBody::new(line.hold?, &hold))
+    }
+
+    /// The hold that a line places, as it was then, or the one that it uses, as it is now.
+    fn hold_of(&self, line: &EntryLine<'_>) -> Option<Pending> {
         let id = line.hold?;
-        if line.kind == LineKind::Hold {
-            Some(HoldBody::new(id, &RelatedHold::placed_by(self.entry, id, self.header.time_ms)?.pending))
-        } else if line.kind.ends_hold() && self.entry.outcome == Outcome::Committed {
-            Some(HoldBody::new(id, &self.holds.states.get(id)?.0))
-        } else {
-            None
+        match line.kind {
+            LineKind::Hold => Some(RelatedHold::placed_by(self.entry, id, self.header.time_ms)?.pending),
+            _ => Some(self.holds.states.get(id)?.0.clone()),
         }
     }
 
@@ -227,6 +262,11 @@ fn as_single_verb(request: &Request, transaction: &Transaction, step: &Step, lin
         Step::ForcedTransfer(leg) => Some(leg.clone().into()),
         Step::PartialPost { hold, amount, memo } if !is_partial => {
             Step::Post { hold: hold.clone(), amount: Some(*amount), memo: memo.clone() }.operation()
+        }
+        // `HoldShares` completes the event of a hold on several accounts.
+        Step::Hold { id, from, to, amount, memo, timeout_ms, four_eyes } if from.len() > 1 => {
+            let leg = Leg { from: from[0].clone(), to: to.clone(), amount: *amount, memo: memo.clone() };
+            Step::hold(id.clone(), leg, *timeout_ms, *four_eyes).operation()
         }
         step => step.operation(),
     };
@@ -274,6 +314,7 @@ fn plain(&Header { height, time_ms, .. }: &Header, entry: EntryBody) -> EventBod
         height,
         time_ms,
         movements: Vec::new(),
+        sources: None,
         hold: None,
         hold_metadata: None,
         transaction: None,

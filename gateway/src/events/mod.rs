@@ -7,6 +7,7 @@ pub(crate) mod cursor;
 mod failures;
 mod feed;
 mod holds;
+mod shares;
 
 pub(crate) use block::Events;
 pub use body::EventBody;

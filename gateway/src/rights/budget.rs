@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::ledger::{
-    Amount, AmountLimit, Asset, Leg, Money, Pending, PendingStatus, RefundBalance, Refundable, RefundedParts,
+    Amount, AmountLimit, Asset, Leg, Money, Payers, Pending, PendingStatus, RefundBalance, Refundable, RefundedParts,
     RequestId, Returned, Step, Transaction,
 };
 
@@ -68,7 +68,7 @@ impl Rights {
             rights: self,
             transaction,
             refunded: refunded.clone(),
-            holds: holds.clone(),
+            holds: holds.iter().map(|(id, hold)| (id.clone(), undivided(hold))).collect(),
             counted: BTreeSet::new(),
             sums: BTreeMap::new(),
             excess: None,
@@ -99,6 +99,11 @@ fn amount_limit(units: impl IntoIterator<Item = (Asset, u64)>) -> AmountLimit {
     AmountLimit::new(amounts.take(AmountLimit::ASSETS_MAX).collect()).unwrap_or_default()
 }
 
+/// A limit concerns only sums, which then need no parts to be kept in step.
+fn undivided(hold: &Pending) -> Pending {
+    Pending { from: Payers::One(hold.from.last().clone()), ..hold.clone() }
+}
+
 fn money(asset: Asset, units: u64) -> Option<Money> {
     Amount::new(units.min(Amount::MAX)).ok().map(|amount| Money { amount, asset })
 }
@@ -109,8 +114,8 @@ impl<'a> Tally<'a> {
             Step::Transfer(Leg { amount, .. })
             | Step::ForcedTransfer(Leg { amount, .. })
             | Step::Draw { amount: Some(amount), .. } => self.add_stated(*amount, Denied::Limit),
-            Step::Hold { id, leg: Leg { from, to, amount, .. }, four_eyes, .. } => {
-                self.holds.insert(id.clone(), Pending::new(from.clone(), to.clone(), *amount, 0));
+            Step::Hold { id, from, to, amount, four_eyes, .. } => {
+                self.holds.insert(id.clone(), undivided(&Pending::requested(from, to, *amount)));
                 if !four_eyes {
                     self.counted.insert(id);
                     self.add_stated(*amount, Denied::Limit);

@@ -5,12 +5,12 @@
 
 mod budget;
 mod denied;
-mod draws;
 mod limit;
 mod operation;
 mod redaction;
 mod role;
 mod scope;
+mod sources;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -20,11 +20,11 @@ use raftbank_client::{Found, Moved};
 
 pub use self::budget::Budget;
 pub use self::denied::Denied;
-pub use self::draws::{draw_behind, involves_draw};
 pub use self::limit::Limit;
 pub use self::operation::Hold;
 pub use self::role::Role;
 pub use self::scope::{Scope, ends_at_separator};
+pub use self::sources::{draw_behind, has_sources};
 pub use self::transaction::is_by_id;
 
 /// The permissions of a token.
@@ -150,7 +150,7 @@ impl Rights {
     pub fn check_receipt(&self, found: &Found, is_own: bool) -> Result<(), Denied> {
         let entry = &found.entry;
         let mut shown = entry.request.clone();
-        self.redact_draws(&mut shown);
+        self.redact_sources(&mut shown);
         if shown != entry.request {
             return Err(Denied::HiddenSources);
         }

@@ -128,7 +128,7 @@ impl Rights {
         match self.check_end(pending) {
             Err(_) if self.has(Role::Spend) && pending.not_by.is_none() => {
                 if *is_own {
-                    self.check_payment(&pending.from, &pending.to)
+                    for_each_payer(pending, |from, to| self.check_payment(from, to))
                 } else {
                     Err(Denied::Spend("can capture only a hold that it created"))
                 }
@@ -149,8 +149,10 @@ impl Rights {
             return Err(Denied::Spend("can adjust only a hold that it created"));
         }
         self.check_void(hold)?;
-        let Pending { from, to, not_by, .. } = &hold.pending;
-        if not_by.is_some() { self.check_payee(to) } else { self.check_payment(from, to) }
+        match hold.pending.not_by {
+            Some(_) => self.check_payee(&hold.pending.to),
+            None => for_each_payer(&hold.pending, |from, to| self.check_payment(from, to)),
+        }
     }
 
     /// Checks that it may void a hold. Whoever created it may withdraw it, and with `spend` the payee may waive it.
@@ -162,7 +164,7 @@ impl Rights {
         let spends = self.has(Role::Spend);
         match self.check_end(pending) {
             Err(_) if spends && !pending.to.is_world() && self.covers(&pending.to) => Ok(()),
-            Err(_) if *is_own => self.check_payer(&pending.from, &pending.to),
+            Err(_) if *is_own => for_each_payer(pending, |from, to| self.check_payer(from, to)),
             Err(_) if spends => Err(Denied::Spend("can void only a hold that it created or that pays it")),
             allowed => allowed,
         }
@@ -181,7 +183,8 @@ impl Rights {
 
     /// Checks that it may end this hold, whoever created it. A four-eyes hold takes an approver.
     fn check_end(&self, hold: &Pending) -> Result<(), Denied> {
-        self.check_leg(&hold.from, &hold.to, if hold.not_by.is_some() { Role::Approve } else { Role::Pay })
+        let role = if hold.not_by.is_some() { Role::Approve } else { Role::Pay };
+        for_each_payer(hold, |from, to| self.check_leg(from, to, role))
     }
 
     /// Checks that it may move money between these accounts. `world` on either side requires `cash`.
@@ -214,4 +217,9 @@ impl Rights {
     fn cover(&self, account: &Account) -> Result<(), Denied> {
         if self.covers(account) { Ok(()) } else { Err(Denied::Account(account.clone())) }
     }
+}
+
+/// A hold needs the right to every account that it names, even to one that it has not used: a raise could use it.
+fn for_each_payer(hold: &Pending, check: impl Fn(&Account, &Account) -> Result<(), Denied>) -> Result<(), Denied> {
+    hold.from.iter().try_for_each(|from| check(from, &hold.to))
 }

@@ -28,7 +28,7 @@ impl Rights {
         is_control(verb) && (verb != "attest" || self.has(Role::Spend))
     }
 
-    /// Removes the author and metadata of a control request, and the other sources of draws. Every recorded request
+    /// Removes the author and metadata of a control request, and the other sources of draws and holds. Every recorded request
     /// passes through here before anything is shown of it.
     pub fn redact_control(&self, request: &mut Request) {
         let opens = request.transaction().is_some_and(|all| only_opens(all.steps.iter().map(Step::op)));
@@ -36,7 +36,7 @@ impl Rights {
             request.by = None;
             request.metadata = Metadata::default();
         }
-        self.redact_draws(request);
+        self.redact_sources(request);
     }
 
     /// Redacts the lines of a history or statement.
@@ -45,9 +45,9 @@ impl Rights {
             return;
         }
         for posting in postings {
-            // The refused refund of a draw is listed under every source, even one that had no part in the payment.
-            if posting.kind == Some(LineKind::Refund) && posting.amount.is_none() {
-                (posting.by, posting.metadata, posting.memo, posting.reverses) = Default::default();
+            // A refused step on a draw or a hold can be listed under a source that had no part in the payment.
+            if posting.amount.is_none() && (posting.reverses.is_some() || posting.pending.is_some()) {
+                (posting.by, posting.metadata, posting.memo, posting.reverses, posting.pending) = Default::default();
             }
             if is_control(posting.verb) || posting.kind == Some(LineKind::Open) {
                 (posting.by, posting.metadata) = Default::default();
@@ -108,13 +108,12 @@ impl Rights {
         serde_json::to_vec(&shown).ok() != serde_json::to_vec(&whole).ok()
     }
 
-    /// Redacts a request with its hold and refunds.
+    /// Redacts a request with its refunds. Its hold has passed through [`Rights::redact_refundable`].
     pub fn redact_request(&self, request: &mut RequestBody, is_own: bool, lines: &[EntryLine<'_>]) {
         if self.sees_all() {
             return;
         }
         self.redact_entry(&mut request.entry, is_own, lines);
-        request.hold.take_if(|hold| !self.sees_either(&hold.from, &hold.to));
         let Some(parts) = &mut request.refundable else { return };
         let count = parts.len();
         parts.retain(|part| self.sees_either(&part.from, &part.to));

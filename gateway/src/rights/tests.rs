@@ -59,7 +59,7 @@ impl Rights {
             }
             Operation::Linked { legs } => legs.into_iter().map(Step::Transfer).collect(),
             Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
-                vec![Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }]
+                vec![Step::hold(id.clone(), Leg { from, to, amount, memo }, timeout_ms, four_eyes)]
             }
             Operation::Post { pending, amount, memo } => vec![Step::Post { hold: pending, amount, memo }],
             Operation::Void { pending } => vec![Step::Void { hold: pending }],

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::ledger::{
-    Account, Amount, Author, Leg, Money, Pending, Refundable, RefundedParts, RequestId, Step, Transaction,
+    Account, Amount, Author, Money, Pending, Refundable, RefundedParts, RequestId, Step, Transaction,
 };
 
 use super::{Denied, Hold, Rights, Role};
@@ -46,7 +46,7 @@ impl Rights {
 
 /// Whether a step leaves its accounts to the hold or payment that it names.
 pub fn is_by_id(step: &Step) -> bool {
-    step.summary().related.is_some() && step.leg().is_none()
+    step.summary().related.is_some() && !matches!(step, Step::Hold { .. })
 }
 
 impl<'a> Check<'a> {
@@ -66,10 +66,10 @@ impl<'a> Check<'a> {
                 }
                 if amount.is_none() && rights.is_limited() { Err(Denied::Sweep) } else { Ok(()) }
             }
-            Step::Hold { id, leg: Leg { from, to, amount, .. }, four_eyes, .. } => {
+            Step::Hold { id, from, to, amount, four_eyes, .. } => {
                 let not_by = four_eyes.then(|| self.name.clone());
-                self.placed.insert(id, Pending { not_by, ..Pending::new(from.clone(), to.clone(), *amount, 0) });
-                rights.check_payment(from, to)
+                self.placed.insert(id, Pending { not_by, ..Pending::requested(from, to, *amount) });
+                from.iter().try_for_each(|source| rights.check_payment(source, to))
             }
             Step::Post { hold, .. } => rights.check_post(&self.hold(hold)?),
             Step::PartialPost { hold, .. } => self.partial_post(&self.hold(hold)?),
@@ -101,7 +101,7 @@ impl<'a> Check<'a> {
             Refundable::Drawn { from, to, .. } => from.iter().try_for_each(|source| repay(source, to)),
             Refundable::Hold(id) | Refundable::PartialCapture { hold: id, .. } => {
                 let Pending { from, to, .. } = self.hold(id)?.pending;
-                repay(&from, &to)
+                from.iter().try_for_each(|source| repay(source, &to))
             }
         }
     }

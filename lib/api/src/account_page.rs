@@ -16,10 +16,32 @@ pub struct AccountQuery {
     pub contains: String,
     /// Only names that match one of these: a name, or a prefix followed by `*`. Empty means all.
     pub patterns: Vec<String>,
+    /// Only accounts with such a balance.
+    pub balances: BalanceRange,
     /// Maximum number of rows to return. Capped at [`ACCOUNT_ROWS_MAX`].
     pub limit: u32,
     /// Also sum the matching accounts of all pages.
     pub with_totals: bool,
+}
+
+/// Inclusive bounds on a balance in any asset, in units of the last of [`BalanceRange::DECIMALS`] decimals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BalanceRange {
+    /// The lowest balance.
+    pub min: Option<i128>,
+    /// The highest balance.
+    pub max: Option<i128>,
+}
+
+impl BalanceRange {
+    /// The most decimals that an asset can have.
+    pub const DECIMALS: u8 = 18;
+
+    /// Whether it includes a balance in the minor units of an asset with so many decimals.
+    pub fn includes(self, balance: i128, decimals: u8) -> bool {
+        let scaled = || balance.saturating_mul(10_i128.pow(Self::DECIMALS.saturating_sub(decimals).into()));
+        self.min.is_none_or(|min| min <= scaled()) && self.max.is_none_or(|max| scaled() <= max)
+    }
 }
 
 /// The response to an [`AccountQuery`].

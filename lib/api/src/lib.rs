@@ -47,7 +47,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, Patterns};
+pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, BalanceRange, Patterns};
 pub use diagnosis::{
     Diagnosis, Dropped, FolderFigures, MemberDiagnosis, Refused, RelayConnection, SOFTWARE_BYTES_MAX, SyncFigures,
     printable,

@@ -52,6 +52,8 @@ pub struct TurnoverQuery {
     pub prefix: String,
     /// Only the accounts that also match one of these, as in [`AccountQuery::patterns`](crate::AccountQuery::patterns).
     pub patterns: Vec<String>,
+    /// The accounts whose movements are left out, on both sides.
+    pub excluded: Vec<String>,
     /// The first day, as `YYYYMMDD`; `None` for the start of the ledger.
     pub from: Option<u32>,
     /// The last day.

@@ -60,7 +60,8 @@ pub use raftbank_ledger as ledger;
 pub use raftbank_ledger::Form;
 pub use raftbank_query::{
     Decimal, Facts, Freshness, Matcher, Moved, RecordedEntry, RefundablePart, Report, ReportPrefix, STALE_FACTS,
-    Search, annotated, check_height, headline_amounts, main_line, matches_search, mistaken_height, principal_lines,
+    Search, annotated, balance_range, check_height, headline_amounts, main_line, matches_search, mistaken_height,
+    principal_lines,
 };
 pub use read::account_details::AccountDetails;
 pub use read::account_scan::ScannedAccount;

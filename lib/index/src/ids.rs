@@ -87,7 +87,7 @@ impl View {
         let height = position.height();
         let index = position.index();
         let is_hold_step = request.id != *id;
-        let hold = if is_hold_step || request.operation.single_kind() == Some(LineKind::Hold) {
+        let hold = if request.places_hold(id) {
             self.last_row(&keys::named(keys::HOLD, id.as_str()), as_of, as_of)?
         } else {
             None

@@ -59,6 +59,7 @@ pub use money::lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};
 pub use money::local_date::LocalDate;
 pub use money::movement::{accounts_named, movements, postings};
 pub use money::outcome::{Outcome, Refusal};
+pub use money::payers::{HoldPart, Payers, Shares};
 pub use money::refunds::{Covered, Drawn, Returned, returned_key};
 pub use money::registry::account_key;
 pub use money::remainder::Remainder;
@@ -69,7 +70,7 @@ pub use money::request::{
     TRANSACTION_BYTES_MAX, Transaction, Unrefundable, VALUE_BYTES_MAX,
 };
 pub use money::totals::{Attestation, Prefix, Total, Totals};
-pub use money::verb::{Privilege, Verb, WALLET_LEVEL};
+pub use money::verb::{Privilege, SOURCES_LEVEL, Verb, WALLET_LEVEL};
 pub use names::{Account, Author, NameError, NodeName, RequestId};
 pub use private::{Private, without_private};
 pub use trees::blinding::{Blinding, LEVEL_BLINDED, Salt, Seed};

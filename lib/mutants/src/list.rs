@@ -229,8 +229,8 @@ mutants! {
         "The refund of one of several captures is not counted under its hold, whose id refunds it again."
     FourEyesHoldRaised "four-eyes-hold-raised"
         "A four-eyes hold is raised, so its approver releases more than was asked for."
-    FrozenHoldRaised "frozen-hold-raised"
-        "A hold is raised although its payer is frozen."
+    FrozenHoldExtended "frozen-hold-extended"
+        "A hold is extended although its payer is frozen."
     LimitIgnored "limit-ignored"
         "A request's limit is ignored, so a token captures a hold that has grown beyond it."
 

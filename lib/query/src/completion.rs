@@ -107,14 +107,18 @@ fn available(request: &Request, state: &State) -> Option<String> {
         let units = account.balance.saturating_add(overdraft).saturating_sub(state.pendings().held(name));
         Some(format!("{name} has {}", account.asset.tell(units.max(least))))
     };
+    let each_has = |from: Vec<&Account>| match from[..] {
+        [only] => has(only, true, i128::MIN),
+        _ => {
+            let each = from.iter().map(|source| has(source, Some(source) == from.last(), 0));
+            Some(each.collect::<Option<Vec<_>>>()?.join(", "))
+        }
+    };
     // After other steps, the current balances would not be those that the step found.
     let funds = match &request.steps()[..] {
-        [Step::Transfer(leg) | Step::Hold { leg, .. }] => has(&leg.from, true, i128::MIN)?,
-        [Step::Adjust { hold, .. }] => has(&state.pendings().get(hold)?.from, true, i128::MIN)?,
-        [Step::Draw { from, .. }] => {
-            let each = from.iter().map(|source| has(source, Some(source) == from.last(), 0));
-            each.collect::<Option<Vec<_>>>()?.join(", ")
-        }
+        [Step::Transfer(leg)] => each_has(vec![&leg.from])?,
+        [Step::Draw { from, .. } | Step::Hold { from, .. }] => each_has(from.iter().collect())?,
+        [Step::Adjust { hold, .. }] => each_has(state.pendings().get(hold)?.from.iter().collect())?,
         _ => return None,
     };
     Some(format!("{funds} available"))

@@ -1,11 +1,12 @@
 //! The day under which a request is listed.
 //!
-//! Money counts on its value date, which is in the chain and never changes. Everything else, such as a hold, a void, a
-//! new account or a declined payment, happens when its block does, on that day in the ledger's current zone.
+//! A request that states a value date is listed on it, even if it was declined. The date is in the chain and never
+//! changes. Everything else, such as a hold, a void or a new account, happens when its block does, on that day in the
+//! ledger's current zone. So does a payment that was declined for a closed period, whose statements must not change.
 
 use std::ops::Range;
 
-use raftbank_ledger::{Day, Entry, Outcome};
+use raftbank_ledger::{Day, Entry, Outcome, Refusal};
 
 use crate::span::{Bounds, count};
 use crate::{Error, Source};
@@ -15,8 +16,15 @@ pub fn listed_day(entry: &Entry, time_ms: u64, block_day: Day) -> Day {
     match entry.outcome == Outcome::Committed && entry.request.operation.moves_money() {
         // A payment without a date was made on a ledger without a zone.
         true => entry.request.date.unwrap_or_else(|| Day::of(time_ms)),
-        false => block_day,
+        false => other_day(entry, time_ms).unwrap_or(block_day),
     }
+}
+
+/// The value date under which even the lines that move no money are listed. The index knows a date only if it is not
+/// the block's day in UTC.
+pub(crate) fn other_day(entry: &Entry, time_ms: u64) -> Option<Day> {
+    let is_open = entry.outcome != Outcome::Refused(Refusal::PeriodClosed);
+    entry.request.date.filter(|date| is_open && *date != Day::of(time_ms))
 }
 
 /// The date at a block's time in the ledger's zone, or else in UTC.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use raftbank_api::{ApiError, BalanceRange, FailKind};
 use raftbank_ledger::{Asset, Money};
 
 const DECIMALS: u32 = Asset::DECIMALS_MAX as u32;
@@ -52,6 +53,28 @@ impl Decimal {
     }
 }
 
+/// Reads the bounds of a list of accounts. Each may be negative.
+///
+/// # Errors
+/// `bad_amount` if one is no number or has two readings, and `bad_range` if the lower one is the higher.
+pub fn balance_range(min: Option<&str>, max: Option<&str>) -> Result<BalanceRange, ApiError> {
+    let range = BalanceRange { min: min.map(balance_bound).transpose()?, max: max.map(balance_bound).transpose()? };
+    if range.min.zip(range.max).is_some_and(|(min, max)| min > max) {
+        return Err(ApiError::new(FailKind::Usage, "bad_range", "the minimum balance is above the maximum"));
+    }
+    Ok(range)
+}
+
+fn balance_bound(text: &str) -> Result<i128, ApiError> {
+    let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
+    let why = match Decimal::readings(digits).collect::<Vec<_>>()[..] {
+        [only] => return Ok(sign * i128::try_from(only.value).unwrap_or(i128::MAX)),
+        [one, other] => format!("the balance {text:?} could mean {one} or {other}; write one of those"),
+        _ => format!("the balance {text:?} is not a number such as 5.00 or -20"),
+    };
+    Err(ApiError::new(FailKind::Usage, "bad_amount", why))
+}
+
 impl From<Money> for Decimal {
     fn from(Money { amount, asset }: Money) -> Self {
         let decimals = asset.decimals();
@@ -72,7 +95,20 @@ impl fmt::Display for Decimal {
 
 #[cfg(test)]
 mod tests {
-    use super::Decimal;
+    use super::{Decimal, balance_range};
+
+    #[test]
+    fn bounds_are_inclusive_in_every_asset() {
+        let range = balance_range(Some("-0.5"), Some("5,00")).expect("two numbers");
+        let included = [(-51, 2), (-50, 2), (500, 2), (501, 2), (5, 0), (6, 0), (i128::MIN, 0)];
+        assert_eq!(
+            included.map(|(units, decimals)| range.includes(units, decimals)),
+            [false, true, true, false, true, false, false]
+        );
+        for (min, max, code) in [("", "1", "bad_amount"), ("1,500", "2000", "bad_amount"), ("2", "1", "bad_range")] {
+            assert_eq!(balance_range(Some(min), Some(max)).map_err(|error| error.code), Err(code.to_owned()));
+        }
+    }
 
     #[test]
     fn reads_both_conventions_and_nothing_else() {

@@ -52,7 +52,7 @@ use raftbank_ledger::{Account, RequestId};
 pub use self::account_metadata::{ACCOUNT_PAIRS_MAX, annotated, opened_accounts};
 pub use self::balances::{account_at, accounts_at, totals_at};
 pub use self::day::listed_day;
-pub use self::decimal::Decimal;
+pub use self::decimal::{Decimal, balance_range};
 pub use self::error::Error;
 pub use self::facts::{Facts, Freshness, Gathering, RecordedEntry, STALE_FACTS};
 pub use self::headline::{PaidPart, are_funders_repaid, headline_amounts, main_line, principal_lines};

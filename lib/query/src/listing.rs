@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, NodeReply};
-use raftbank_ledger::{AccountSnapshot, AccountState, Totals};
+use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, BalanceRange, NodeReply};
+use raftbank_ledger::{Account, AccountSnapshot, AccountState, Totals};
 
 use crate::sink::deliver;
 use crate::{Error, ReportPrefix, Sink};
@@ -63,7 +63,8 @@ impl NameOrder {
 
 /// One page, with the sums over all accounts. Only a filter makes it look at all of them.
 pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery) -> NodeReply {
-    let order = (query.contains.is_empty() && query.patterns.is_empty()).then(|| order.of(snapshot));
+    let is_whole = query.contains.is_empty() && query.patterns.is_empty() && query.balances == BalanceRange::default();
+    let order = is_whole.then(|| order.of(snapshot));
     let sorted =
         order.as_deref().filter(|sorted| sorted.len() <= snapshot.count() as usize).map_or(&[][..], Vec::as_slice);
     let later = &sorted[sorted.partition_point(|number| snapshot.row(*number).0.as_str() <= query.after.as_str())..];
@@ -71,7 +72,7 @@ pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery)
     let numbers = next.iter().copied().chain(sorted.len() as u32..snapshot.count());
     let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
     let rows = numbers.map(|number| snapshot.row(number)).chain(unused.clone());
-    let (rows, more) = query.select(rows.map(|(account, state)| (account.as_str(), state)));
+    let (rows, more) = query.select(within(query.balances, rows));
     let mut sums = snapshot.sums.clone();
     for (_, state) in unused {
         _ = sums.entry(state.asset).or_default();
@@ -85,10 +86,18 @@ pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery)
     })
 }
 
+fn within<'a>(
+    range: BalanceRange,
+    rows: impl Iterator<Item = (&'a Account, AccountState)>,
+) -> impl Iterator<Item = (&'a str, AccountState)> {
+    let rows = rows.filter(move |(_, state)| range.includes(state.balance, state.asset.decimals()));
+    rows.map(|(account, state)| (account.as_str(), state))
+}
+
 /// The sums over the accounts of all pages.
 fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> Totals {
     let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
-    let rows = snapshot.rows().chain(unused).map(|(account, state)| (account.as_str(), state));
+    let rows = within(query.balances, snapshot.rows().chain(unused));
     let mut totals = Totals::default();
     for state in query.matching(rows) {
         totals.add(state);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftbank_api::{
     ApiError, DetailsReply, EntriesReply, EntryRow, FailKind, HELD_ROWS_MAX, HeldRow, HoldDetails, NodeReply,
 };
-use raftbank_ledger::{Entry, LineKind, Original, Outcome, Pending, RelatedHold, Request, RequestId, Returned};
+use raftbank_ledger::{Entry, Original, Outcome, Pending, RelatedHold, Request, RequestId, Returned};
 
 use crate::{Error, Position, Source, parse_id};
 
@@ -26,8 +26,7 @@ pub struct DetailIds<'a> {
 impl<'a> DetailIds<'a> {
     /// `wanted` is the id under which the entry was found.
     pub fn of(entry @ Entry { request, outcome }: &'a Entry, wanted: &'a RequestId) -> Self {
-        let places_it =
-            *wanted != request.id || request.operation.single_step().is_some_and(|step| step.kind == LineKind::Hold);
+        let places_it = *wanted != request.id || request.places_hold(wanted);
         let hold = request.operation.ended_hold_of_single_verb().or(places_it.then_some(wanted));
         let original = (*outcome == Outcome::Committed && *wanted == request.id).then(|| Original::of(request));
         let parts = original.as_ref().map_or_else(Vec::new, |original| original.refundable(None));

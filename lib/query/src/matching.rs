@@ -71,7 +71,9 @@ impl<'a> Matcher<'a> {
         let has_several = operation.has_steps() || operation.single_kind() == Some(LineKind::Refund);
         let needs_sums = has_several && (!has_amount || self.words.has_amount());
         let mut lines = Vec::new();
-        let holds = |id: &RequestId| holds(id).filter(|hold| self.inherits([&hold.pending.from, &hold.pending.to]));
+        let holds = |id: &RequestId| {
+            holds(id).filter(|hold| hold.pending.from.iter().any(|from| self.inherits([from, &hold.pending.to])))
+        };
         entry.for_each_line(holds, |line| {
             let accounts = line.accounts();
             if !accounts.into_iter().any(self.sees) {

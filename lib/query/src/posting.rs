@@ -97,7 +97,8 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
     lineless.sort_by_key(|(number, ..)| *number);
     let mut lineless = lineless.into_iter().peekable();
     let of_step = |(number, step, _): (usize, &Step, &Account)| Posting {
-        reverses: step.summary().related.cloned(),
+        reverses: step.summary().related.filter(|_| matches!(step, Step::Refund { .. })).cloned(),
+        pending: step.summary().related.filter(|_| !matches!(step, Step::Refund { .. })).cloned(),
         is_forced: step.is_forced(),
         leg: Some(number),
         kind: Some(step.summary().kind),
@@ -113,9 +114,11 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         if !pays && !receives {
             return;
         }
-        // Which source would have got how much is not recorded, and the whole would tell one what the others paid.
-        let is_undivided = entry.is_undivided_refund(&line);
-        if is_undivided && !pays {
+        // Which source would have got or paid how much is not recorded, and the whole would tell one what the others
+        // have. So only the payee gets the amount.
+        let is_undivided = line.is_undivided;
+        let is_payee = if line.kind == LineKind::Refund { pays } else { receives };
+        if is_undivided && !is_payee {
             return each(of_step((line.step, &steps[line.step], account)));
         }
         let direction = if line.moved { Balance::from(receives) - Balance::from(pays) } else { 0 };

@@ -7,12 +7,13 @@ use raftbank_api::{
     FailKind, LineSearch, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery, TAG_CLAUSES_MAX,
     TaggedSearch,
 };
-use raftbank_ledger::{Account, Entry, METADATA_PAIRS_MAX, RelatedHold};
+use raftbank_ledger::{Account, Entry, METADATA_PAIRS_MAX, Outcome, RelatedHold};
 
 use crate::day::{block_day, listed_day, local_heights};
 use crate::line_filter::Sieve;
 use crate::rows::Rows;
 use crate::sink::deliver;
+use crate::source::visit;
 use crate::span::{Bounds, Span};
 use crate::wire::pairs;
 use crate::{Error, Matcher, Position, Seek, Sink, Source, candidates, related_holds};
@@ -190,10 +191,36 @@ impl<S: Source, K: Sink> Searcher<'_, S, K> {
         self.visit(position, time_ms, &entry)
     }
 
+    fn is_in_span(&self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
+        let booked = block_day(self.source, time_ms);
+        let listed = listed_day(entry, time_ms, booked);
+        let is_listed = self.bounds.admits(Some(listed));
+        if self.account.is_some()
+            || entry.outcome == Outcome::Committed
+            || is_listed == self.bounds.admits(Some(booked))
+        {
+            return Ok(is_listed);
+        }
+        // Below feature level 6, the index has a decline's value date only under its accounts. Without an account,
+        // it can then be found only on its block's day.
+        let mut is_indexed = false;
+        let height = position.height();
+        visit(
+            self.source.dated_mentions(None, (listed.number(), position), listed.number(), height..=height, false)?,
+            |first| {
+                is_indexed = first.position == position;
+                Ok(false)
+            },
+        )?;
+        Ok(is_listed == is_indexed)
+    }
+
     /// Returns whether to go on.
     fn visit(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
-        let date = listed_day(entry, time_ms, block_day(self.source, time_ms));
-        if self.bounds.admits(Some(date)) && self.matcher.has_author(entry) && self.sieve.admits_steps(entry) {
+        if self.is_in_span(position, time_ms, entry)?
+            && self.matcher.has_author(entry)
+            && self.sieve.admits_steps(entry)
+        {
             let holds = related_holds(self.source, entry, position)?;
             self.spent += READ_COST * holds.len() as u64;
             if self.sieve.admits_lines(entry, &holds) && self.matcher.matches(entry, |id| RelatedHold::find(&holds, id))

@@ -30,6 +30,12 @@ pub struct Mention {
 }
 
 impl Mention {
+    /// The number of its lines that are listed by value date. The others belong to their block's day in the ledger's
+    /// zone.
+    pub fn dated_lines(&self) -> u32 {
+        if self.date.is_some() && !self.is_period_closed { self.lines } else { self.movements }
+    }
+
     /// A request that is known only by its position and its block's day.
     pub fn bare(position: Position, day: Day) -> Self {
         Self { position, day, date: None, change: 0, money_in: 0, lines: 1, movements: 0, is_period_closed: false }

@@ -4,7 +4,8 @@ use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, NodeId, Write};
 use raftbank_ledger::{Hash, LEVEL_MAX, NodeName, Request, RequestId};
 use raftbank_store::{Batch, Expected, Meta, Reader, SledStore, Store, StoreError};
-use std::{fs, path::Path};
+use std::fs;
+use std::path::Path;
 
 fn create(dir: &Path) {
     SledStore::create(dir, &common::meta(), &common::genesis()).unwrap();
@@ -34,7 +35,7 @@ fn new_directory_has_the_format_of_its_first_level() {
 
 #[test]
 fn unknown_feature_level_is_reported_as_newer() {
-    for (level, format) in [(2, 9), (3, 10), (4, 11), (5, 12), (LEVEL_MAX + 1, 12)] {
+    for (level, format) in [(2, 9), (3, 10), (4, 11), (5, 12), (6, 13), (LEVEL_MAX + 1, 13)] {
         let base = tempfile::tempdir().unwrap();
         create(base.path());
         let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();

@@ -92,7 +92,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     let output = ctl.command(&words(&line)).unwrap().env("RAFTBANKD_STORAGE__FLUSH_REQUESTS", "64").output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let restored: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(5), &json!(0)]);
+    assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(6), &json!(0)]);
     assert!(restored["cluster"] != second["cluster"]);
     assert!(restored["previous_cluster"] == second["cluster"]);
     assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("never overwritten"));
@@ -172,7 +172,7 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     ] {
         let _ = fs::remove_dir_all(cluster.data(0));
         let restored = run(&ctl, &restore(&cluster, &format!("backup --to {to}")));
-        assert_eq!((&restored["dropped_ids"], &restored["level"]), (&ids, &json!(5)), "{to}");
+        assert_eq!((&restored["dropped_ids"], &restored["level"]), (&ids, &json!(6)), "{to}");
         assert_eq!(restored["dropped_through_height"], run(&ctl, "backup verify backup")["height"]);
         let listed = fs::read_to_string(restored["dropped_file"].as_str().unwrap()).unwrap();
         let id = |line| serde_json::from_str::<Value>(line).unwrap()["request"]["id"].take();

@@ -44,11 +44,11 @@ bankctl balance a0: local at proof
 bankctl balance a0 --local: at ~checkpoint
 bankctl balance a0 --proof: at checkpoint
 bankctl balance a0 --at 1: proof local
-bankctl accounts --local: prefix at
-bankctl accounts --at 1: prefix local
+bankctl accounts --local: prefix at min-balance max-balance
+bankctl accounts --at 1: prefix local min-balance max-balance
 bankctl totals a: at local
-bankctl turnover a: from to group local
-bankctl turnover --account a0: from to group local
+bankctl turnover a: from to group exclude local
+bankctl turnover --account a0: from to group exclude local
 bankctl time-zone UTC: id dry-run
 bankctl get key: local list
 bankctl get --list: local limit

@@ -18,7 +18,7 @@ async fn finalize_is_idempotent_and_survives_restarts() {
         |status: &Value| status["members"].as_array().unwrap().iter().all(|member| member["reachable"] == true);
     eventually("all members are reachable", || all_reachable(&ctl.json(&["upgrade"]).unwrap()));
     let status = ctl.json(&["upgrade"]).unwrap();
-    assert_eq!((&status["level"], &status["supported"]), (&json!(1), &json!(5)), "{status}");
+    assert_eq!((&status["level"], &status["supported"]), (&json!(1), &json!(6)), "{status}");
     assert_eq!(status["members"][other]["software"], concat!("raftbankd/", env!("CARGO_PKG_VERSION")));
     assert_eq!(status["relays"][0]["software"], concat!("raftbank-relayd/", env!("CARGO_PKG_VERSION")));
     assert_eq!(ctl.fails(3, &["put", "raftbank/level", "2"]).unwrap(), "reserved_key");
@@ -40,7 +40,7 @@ async fn finalize_is_idempotent_and_survives_restarts() {
     assert_eq!(ctl.json(&["upgrade", "finalize"]).unwrap()["changed"], false);
     eventually("the backfill ends without a write", || blinded() == Some(json!("ok")));
     cluster.converged().await.unwrap();
-    assert_eq!(format(&cluster), 12);
+    assert_eq!(format(&cluster), 13);
 
     cluster.kill_node(other).unwrap();
     cluster.start_node(other).unwrap();
@@ -48,8 +48,8 @@ async fn finalize_is_idempotent_and_survives_restarts() {
     ctl.json(&["transfer", "a0", "a1", "5"]).unwrap();
     cluster.converged().await.unwrap();
     for node in [other, new] {
-        assert_eq!(cluster.ctl(node).json(&["upgrade"]).unwrap()["level"], 5);
+        assert_eq!(cluster.ctl(node).json(&["upgrade"]).unwrap()["level"], 6);
         cluster.ctl(node).json(&["verify"]).unwrap();
     }
-    assert!(fs::read_to_string(cluster.data(new).join("join")).unwrap().starts_with("raftbank join v2\nlevel 5\n"));
+    assert!(fs::read_to_string(cluster.data(new).join("join")).unwrap().starts_with("raftbank join v2\nlevel 6\n"));
 }

@@ -465,6 +465,44 @@ async fn sees_only_its_own_steps(role: &str) {
 
 #[tokio::test]
 #[ignore = "slow, guards a guarantee"]
+async fn a_hold_hides_its_other_sources() {
+    let api = Api::start(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
+    for account in ["promo", "secret:cash", "secret:empty", "shop"] {
+        api.commit("/v1/accounts", account, &json!({ "account": account }));
+    }
+    let held = |from: &[&str], to: &str, amount: &str| json!({ "from": from, "to": to, "amount": amount, "expires_in_s": 3_600 });
+    // What `promo` must not learn: the source before it, its part, and every total.
+    api.commit("/v1/transfers", "fund-1", &transfer("a0", "secret:cash", "5.77"));
+    api.commit("/v1/transfers", "fund-2", &transfer("a0", "promo", "50"));
+    api.commit("/v1/holds", "order", &held(&["secret:cash", "promo"], "a1", "9.77"));
+    api.commit("/v1/holds/order/adjust", "more", &json!({ "amount": "12.77" }));
+    api.commit("/v1/holds/order/post", "part", &json!({ "amount": "6.77", "final": false }));
+    api.commit("/v1/holds/order/post", "rest", &json!({ "amount": "2" }));
+    api.commit("/v1/requests/part/reverse", "back", &json!({}));
+    api.commit("/v1/holds", "small", &held(&["secret:cash", "promo"], "a1", "9.77"));
+    assert_eq!(api.post("/v1/holds/small/post", "excess", &json!({ "amount": "99.77" })).status, 422);
+    api.commit("/v1/holds/small/post", "early", &json!({ "amount": "1.77" }));
+    api.commit("/v1/transfers", "fund-3", &transfer("a0", "secret:cash", "1.77"));
+    api.commit("/v1/holds", "open", &held(&["secret:cash", "promo"], "a1", "8.77"));
+    assert_eq!(api.post("/v1/holds", "short", &held(&["promo", "secret:cash"], "a1", "999.77")).status, 422);
+    // What `shop` must not learn: a source that gave nothing.
+    api.commit("/v1/holds", "unused", &held(&["secret:empty", "promo"], "shop", "3"));
+    api.commit("/v1/holds/unused/post", "paid", &json!({ "amount": "1", "final": false }));
+    api.commit("/v1/holds/unused/void", "ended", &json!({}));
+
+    let of_promo = ["order", "more", "part", "rest", "back", "small", "excess", "early", "open", "short", "unused"];
+    for (account, role, ids) in [("promo", "pay", &of_promo[..]), ("shop", "spend", &["unused", "paid", "ended"])] {
+        let token = api.add_token_without_ids(&format!("{account} --role {role} --account {account}"));
+        let targets: Vec<_> = ids.iter().map(|id| (*id, account)).collect();
+        assert_eq!(sweep(&api, &token, &targets), [""; 0], "{account}");
+        let events = Value::from(api.poll(&token, "from=0", None).0).to_string();
+        assert!(events.contains("paid/0") && !leaks(&events), "{events}");
+    }
+    assert_eq!(api.get("/v1/holds/open").json["held"], "8.77");
+}
+
+#[tokio::test]
+#[ignore = "slow, guards a guarantee"]
 async fn a_draw_hides_its_other_sources() {
     let api = Api::start(Plan { assets: &["EUR"], accounts: 2, ..Plan::new(1) }).await;
     for account in ["promo", "secret:cash", "secret:empty", "shop"] {

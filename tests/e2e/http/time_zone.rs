@@ -82,14 +82,13 @@ async fn payments_get_the_local_day_and_retries_survive_a_change_of_zone() {
 
         assert_eq!([&api.get("/v1/period").json["time_zone"], &api.get("/v1/period").json["today"]], [zone, &today]);
 
-        // What moves no money has no value date, and every reader lists it on the local day.
+        // Every reader lists what moves no money on the local day.
         let account = id("new");
         api.commit("/v1/accounts", &account, &json!({ "account": account }));
         assert_eq!(ctl.json(&["balance", &account, "--at", "today"]).unwrap()["balance"], "0");
         api.commit("/v1/holds", &id("open"), &hold("a2", &account, "1"));
         api.commit(&format!("/v1/holds/{}/void", id("open")), &id("void"), &json!({}));
-        let backdated = with(transfer(&account, "a2", "1"), "date", "2020-01-01");
-        assert_eq!(api.post("/v1/transfers", &id("declined"), &backdated).status, 422);
+        assert_eq!(api.post("/v1/transfers", &id("declined"), &transfer(&account, "a2", "1")).status, 422);
         let unmoved = ["new", "open", "void", "declined"].map(id);
         let history = ctl.json(&["history", &account, "--from", "today", "--to", "today"]).unwrap();
         assert_eq!(ids(&history["postings"]), unmoved);

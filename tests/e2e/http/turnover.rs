@@ -22,6 +22,30 @@ async fn with_shops() -> Api {
 }
 
 #[tokio::test]
+async fn closing_entries_can_be_left_out() {
+    let api = with_shops().await;
+    let dated = |from: &str, to: &str, amount: &str, date: &str| with(transfer(from, to, amount), "date", date);
+    api.commit("/v1/transfers", "sale", &dated("a0", "sales:tea", "30", "2020-12-05"));
+    api.commit("/v1/transfers", "close", &dated("sales:tea", "a1", "25", "2020-12-31"));
+    api.commit("/v1/transfers", "rest", &dated("sales:tea", "a2", "5", "2020-12-31"));
+    for group in ["account", "day", "month", "counterpart"] {
+        for (exclude, out) in [("", 30.0), ("&exclude=a1", 5.0), ("&exclude=a1&exclude=a2", 0.0)] {
+            let report = api.get(&format!("/v1/turnover?prefix=sales&to=2020-12-31&group={group}{exclude}")).json;
+            let sum = |field: &str| -> f64 {
+                report["rows"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .map(|row| row[field].as_str().unwrap().parse::<f64>().unwrap())
+                    .sum()
+            };
+            assert_eq!([sum("in"), sum("out")], [30.0, out], "{group}{exclude}");
+        }
+    }
+    assert_eq!(api.get("/v1/turnover?exclude=retaned").code(), "unknown_account");
+}
+
+#[tokio::test]
 async fn rows_are_paged_at_one_height_and_limited_to_the_tokens_accounts() {
     let api = with_shops().await;
     for (id, from, to, amount, date) in [

@@ -26,6 +26,67 @@ fn effects(done: &Value) -> Value {
 }
 
 #[tokio::test]
+async fn a_hold_spans_credit_and_cash() {
+    let api = Api::start(Plan::new(1)).await;
+    let fund = |to: &str, amount: &str| op("transfer", transfer("a0", to, amount));
+    api.commit(PATH, "signup", &steps([open("promo"), open("cash"), fund("promo", "10"), fund("cash", "50")]));
+    let first = api.height() + 1;
+    let both = |amount: &str| json!({ "from": ["promo", "cash"], "to": "a1", "amount": amount, "expires_in_s": 3_600 });
+    let held = || ["promo", "cash"].map(|account| api.get(&format!("/v1/accounts/{account}")).json["held"].clone());
+
+    assert_eq!(api.post("/v1/holds", "too-much", &both("61")).code(), "insufficient_funds");
+    let narrow = api.add_token("narrow --role pay --account cash");
+    assert_eq!(api.outcome(&narrow, "/v1/holds", "call", &both("30")), "403 account_not_permitted");
+    let parts = json!([["promo", "a1", "10"], ["cash", "a1", "20"]]);
+    assert_eq!(effects(&api.post("/v1/holds?dry_run=true", "call", &both("30")).json), parts);
+    assert_eq!(held(), ["0", "0"]);
+    assert_eq!(effects(&api.commit("/v1/holds", "call", &both("30"))), parts);
+    let retry = api.post("/v1/holds", "call", &both("30")).json;
+    assert_eq!((effects(&retry), &retry["duplicate"]), (parts, &json!(true)));
+    for verb in ["post", "void"] {
+        let path = format!("/v1/holds/call/{verb}");
+        assert_eq!(api.outcome(&narrow, &path, "not-mine", &json!({})), "403 account_not_permitted");
+    }
+
+    api.commit("/v1/holds/call/adjust", "lower", &json!({ "amount": "8" }));
+    assert_eq!(held(), ["8", "0"]);
+    api.commit("/v1/holds/call/adjust", "raise", &json!({ "amount": "25" }));
+    assert_eq!(held(), ["10", "15"]);
+    let risk = api.add_token("risk --role pay,force");
+    assert_eq!(api.outcome(&risk, "/v1/transfers", "chargeback", &forced(transfer("cash", "a0", "50"))), "201");
+    let part = api.commit("/v1/holds/call/post", "part", &json!({ "amount": "12", "final": false }));
+    assert_eq!(effects(&part), json!([["promo", "a1", "10"], ["cash", "a1", "2"]]));
+    let shown = api.get("/v1/holds/call").json;
+    let sources = columns(shown["sources"].as_array().unwrap(), &["/account", "/held", "/posted"]);
+    assert_eq!(sources, json!([["promo", "0", "10"], ["cash", "13", "2"]]));
+    let rest = api.commit("/v1/holds/call/post", "rest", &json!({ "amount": "3" }));
+    assert_eq!((effects(&rest), held()), (json!([["cash", "a1", "3"]]), [json!("0"), json!("0")]));
+    let refund = api.commit("/v1/requests/call/reverse", "back", &json!({ "amount": "6" }));
+    assert_eq!(effects(&refund), json!([["a1", "cash", "5"], ["a1", "promo", "1"]]));
+
+    let (events, _) = api.poll(&api.token, &format!("from={first}"), None);
+    let fields = ["/id", "/verb", "/amount", "/sources/0/amount", "/sources/1/amount", "/movements/1/amount"];
+    let wanted = json!([
+        ["call", "pending", "30", "10", "20", null],
+        ["lower/0", "adjust", "8", "8", "0", null],
+        ["raise/0", "adjust", "25", "10", "15", null],
+        ["chargeback/0", "transfer", "50", null, null, null],
+        ["part/0", "partial_post", "12", "10", "2", "2"],
+        ["rest/0", "post", "3", "0", "3", null],
+        ["back/0", "reverse", null, null, null, "1"],
+    ]);
+    assert_eq!(columns(&events[1..], &fields), wanted);
+
+    let mut guarded = both("1");
+    guarded["four_eyes"] = json!(true);
+    let author = api.add_token("author --role pay,approve");
+    assert_eq!(api.outcome(&author, "/v1/holds", "guarded", &guarded), "201");
+    let approver = api.add_token("approver --role approve");
+    assert_eq!(api.outcome(&author, "/v1/holds/guarded/post", "alone", &json!({})), "422 same_author");
+    assert_eq!(api.outcome(&approver, "/v1/holds/guarded/post", "approved", &json!({})), "201");
+}
+
+#[tokio::test]
 async fn a_wallet_is_opened_drawn_on_charged_back_and_streamed() {
     let api = Api::upgraded(Plan::new(1)).await;
     let first = api.height() + 1;

@@ -89,11 +89,28 @@ async fn wallets_need_no_read_before_a_write() -> Result<()> {
     holds_change_under_one_id(&bank)?;
     captures_are_refunded_separately(&bank)?;
     forced_payments_are_marked(&bank)?;
+    holds_span_accounts(&bank)?;
     let expected = accounts(&bank.0, &[])?;
     for (program, balances) in programs(&bank.0, &[], END)? {
         assert_eq!(balances, expected, "{program}");
     }
     bank.text("verify").map(drop)
+}
+
+fn holds_span_accounts(bank: &Bank) -> Result<()> {
+    bank.fund(&[("lee:promo", 2), ("lee:cash", 9), ("taxi", 0)])?;
+    assert_eq!(bank.refused("hold lee:promo,lee:cash taxi 11.01")?, "insufficient_funds");
+    let held = bank.json("hold lee:promo,lee:cash taxi 5 --id ride")?;
+    assert_eq!(effects(&held), ["lee:promo taxi 2.00", "lee:cash taxi 3.00"]);
+    assert_contains(&bank.text("holds lee:cash")?, &["ride", "lee:promo"]);
+    let paid = bank.text("capture ride --amount 3 --id ride-paid")?;
+    assert_contains(&paid, &["captured 2.00 EUR: lee:promo -> taxi", "captured 1.00 EUR: lee:cash -> taxi"]);
+    assert_eq!(effects(&bank.json("refund ride-paid 1.50")?), ["taxi lee:cash 1.00", "taxi lee:promo 0.50"]);
+
+    let listed = |bounds: &str| bank.json(&format!("accounts --prefix lee {bounds}"));
+    assert_eq!(rows(&listed("--max-balance 0.50")?["accounts"], "account balance"), ["lee:promo 0.50"]);
+    assert_eq!(rows(&listed("--min-balance 0.51 --max-balance 9")?["accounts"], "account"), ["lee:cash"]);
+    Ok(())
 }
 
 fn onboarding_is_atomic(bank: &Bank) -> Result<()> {

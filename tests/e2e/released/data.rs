@@ -14,7 +14,9 @@ use serde_json::Value;
 
 use super::backups;
 use super::cluster::{NODES, Restored, succeed};
-use super::fixtures::{CLUSTERS, each_release, is_since_0_4, is_since_0_5, json_lines, sampled_clusters, text};
+use super::fixtures::{
+    CLUSTERS, each_release, is_since_0_4, is_since_0_5, json_lines, newest_release, sampled_clusters, text,
+};
 
 #[test]
 fn released_raft_cluster_resumes() -> Result<()> {
@@ -36,6 +38,25 @@ fn released_cluster_without_assets_resumes() -> Result<()> {
             Ok(())
         })
     })
+}
+
+#[test]
+fn released_ledger_is_finalized_and_keeps_its_open_holds() -> Result<()> {
+    let mut cluster = Restored::unpack(&newest_release().join("raft"))?;
+    cluster.start()?;
+    let ctl = cluster.ctl("n2");
+    ctl.json(&["deposit", "promo:ada", "1"])?;
+    let hold = ["hold", "promo:ada,cash:ada", "shop", "3", "--id", "ride"];
+    assert_eq!(ctl.fails(3, &hold)?, "upgrade_required");
+    cluster.wait_for("every member to respond", |_| ctl.json(&["upgrade", "finalize"]).ok())?;
+    holds_are_open(&cluster)?;
+    assert_eq!(ctl.json(&hold)?["duplicate"], false);
+    assert_eq!(ctl.json(&["balance", "cash:ada"])?["held"], "27.00");
+    for held in ["stay", "ride"] {
+        ctl.json(&["capture", held])?;
+    }
+    assert_eq!(ctl.json(&["balance", "cash:ada"])?["held"], "0.00");
+    ctl.json(&["verify"]).map(drop)
 }
 
 fn resumes(fixture: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<()> {

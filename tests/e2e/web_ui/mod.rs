@@ -9,6 +9,7 @@ mod forms;
 mod payments;
 mod proofs;
 mod reviews;
+mod several_payers;
 mod support;
 mod wallets;
 

@@ -39,7 +39,7 @@ impl LoadClient {
             (3..8, ..) => {
                 let id = RequestId::parse(&format!("{id}.hold"))?;
                 self.held.push(id.clone());
-                vec![transfer, Step::Hold { id, leg, timeout_ms: 60_000, four_eyes: false }]
+                vec![transfer, Step::hold(id, leg, 60_000, false)]
             }
             (kind, Some(old), _) => {
                 // One unit of its last step, which may be a hold, a post or a draw, or all that is left of it.

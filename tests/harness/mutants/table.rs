@@ -111,7 +111,7 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
             vec![Named("ledger", "refunds_of_captures_and_of_their_hold_share_one_total")]
         }
         Mutant::FourEyesHoldRaised => vec![Named("ledger", "four_eyes_hold_can_shrink_but_not_grow")],
-        Mutant::FrozenHoldRaised => vec![Named("ledger", "frozen_payers_hold_can_shrink_but_neither_grow_nor_pay")],
+        Mutant::FrozenHoldExtended => vec![Named("ledger", "frozen_payers_hold_can_shrink_but_neither_grow_nor_pay")],
         Mutant::LimitIgnored => vec![Named("ledger", "limit_bounds_a_hold_that_grew_after_it_was_read")],
         Mutant::StaleLookup => vec![Named("ledger", "lookup_covers_only_its_own_requests_until_the_next_eviction")],
         Mutant::SeedReused => vec![Named("ledger", "guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3")],

@@ -95,6 +95,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::blinding::all(&mut vectors)?;
     super::market::all(&mut vectors)?;
     super::wallet::all(&mut vectors)?;
+    super::several_payers::all(&mut vectors)?;
     super::movements::all(&mut vectors)?;
     Ok((vectors.files, vectors.cases))
 }

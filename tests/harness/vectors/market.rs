@@ -26,7 +26,7 @@ pub(super) fn transfer(from: &str, to: &str, amount: &str) -> Result<Step> {
 }
 
 pub(super) fn hold(id: &str, amount: &str, four_eyes: bool) -> Result<Step> {
-    Ok(Step::Hold { id: RequestId::parse(id)?, leg: leg("alice", "shop", amount)?, timeout_ms: 900_000, four_eyes })
+    Ok(Step::hold(RequestId::parse(id)?, leg("alice", "shop", amount)?, 900_000, four_eyes))
 }
 
 pub(super) fn capture(hold: &str, amount: Option<&str>) -> Result<Step> {

@@ -11,6 +11,7 @@ mod money;
 mod movements;
 mod random;
 mod retired;
+mod several_payers;
 mod two_phase;
 mod wallet;
 mod witnesses;

@@ -31,7 +31,7 @@ impl SampleLedger {
     }
 
     /// The same by id. An empty `name` means no account.
-    fn movements_in(&self, id: &str, name: &str) -> Result<MovementReceipt> {
+    pub(super) fn movements_in(&self, id: &str, name: &str) -> Result<MovementReceipt> {
         let (height, index, _) =
             self.requests().find(|(.., entry)| entry.request.id.as_str() == id).context("an id")?;
         self.movement_receipt(height, index, account(name).ok().as_ref()).with_context(|| format!("{name} in {id}"))

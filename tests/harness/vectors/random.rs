@@ -5,7 +5,7 @@ use raftbank_ledger::{
     Account, Amount, AmountLimit, Genesis, LEVEL_MAX, Leg, Money, Operation, Original, Outcome, Request, RequestId,
     Step, Transaction,
 };
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -60,6 +60,14 @@ impl Generator {
                 let original = Box::new(recent(&mut self.random, &self.payments)?);
                 Operation::Reverse { original, amount: self.money_or_all()?, memo: self.memo() }
             }
+            21..=22 => {
+                let id = self.id()?;
+                let operation = Operation::Transaction(Box::new(Transaction::new(
+                    vec![self.hold_on_several(id.clone())?],
+                    originals,
+                )));
+                return request(id.as_str(), "kim", Ok(operation));
+            }
             20 => Operation::Linked { legs: vec![self.leg()?, self.leg()?] },
             10..=19 => self.step(&mut originals)?.operation().ok_or_else(|| anyhow::anyhow!("no single verb"))?,
             _ => {
@@ -81,11 +89,13 @@ impl Generator {
         let memo = self.memo();
         // A block takes a millisecond.
         let timeout_ms = self.random.random_range(1..12);
-        Ok(match self.random.random_range(0..24) {
+        Ok(match self.random.random_range(0..26) {
             0..=1 => Step::Transfer(self.leg()?),
             2 => Step::ForcedTransfer(self.leg()?),
-            3..=6 => {
-                Step::Hold { id: self.id()?, leg: self.leg()?, timeout_ms, four_eyes: self.random.random_ratio(1, 5) }
+            3..=6 => Step::hold(self.id()?, self.leg()?, timeout_ms, self.random.random_ratio(1, 5)),
+            24..=25 => {
+                let id = self.id()?;
+                self.hold_on_several(id)?
             }
             7 => Step::Post { hold, amount: self.money_or_all()?, memo },
             8 => Step::Void { hold },
@@ -111,6 +121,23 @@ impl Generator {
                 Step::Refund { request, step, amount: self.money_or_all()?, memo, force: self.random.random() }
             }
         })
+    }
+
+    /// A later step of the same request can name it.
+    fn hold_on_several(&mut self, id: RequestId) -> Result<Step> {
+        let mut from = vec![account("a")?, account("b")?, account("c")?];
+        from.shuffle(&mut self.random);
+        from.truncate(self.random.random_range(2..=3));
+        if self.random.random() {
+            from.push(account("world:EUR")?);
+        }
+        if self.random.random_ratio(1, 3) {
+            self.holds.push(id.clone());
+        }
+        let amount = Money { amount: Amount::new(self.random.random_range(1..60))?, asset: eur()? };
+        let timeout_ms = self.random.random_range(1..12);
+        let four_eyes = self.random.random_ratio(1, 8);
+        Ok(Step::Hold { id, from, to: account("shop")?, amount, memo: self.memo(), timeout_ms, four_eyes })
     }
 
     fn id(&mut self) -> Result<RequestId> {

@@ -70,6 +70,10 @@ impl Generator {
             6 => Operation::ReopenPeriod { from: day },
             7..9 => Operation::Transfer { from, to, amount, memo },
             9..12 => Operation::Linked { legs: vec![self.leg(), self.leg()] },
+            12..14 | 49..53 if self.level >= SOURCES_LEVEL && self.below(4) > 0 => {
+                self.holds.push(own.into());
+                transaction(vec![self.hold_on_several(own)], &[])
+            }
             12..14 => {
                 self.holds.push(own.into());
                 let timeout_ms = self.units(200);
@@ -94,14 +98,22 @@ impl Generator {
     }
 
     fn step(&mut self, own: &str, originals: &mut Vec<Request>) -> Step {
-        match self.below(if self.level >= WALLET_LEVEL { 32 } else { 12 }) {
+        let kinds = match self.level {
+            SOURCES_LEVEL.. => 40,
+            WALLET_LEVEL.. => 32,
+            _ => 12,
+        };
+        match self.below(kinds) {
             0..2 | 12..14 => {
                 let name = if self.below(8) == 0 { self.recent_hold() } else { format!("{own}.{}", self.holds.len()) };
                 self.holds.push(name.clone());
+                if self.level >= SOURCES_LEVEL && self.below(3) > 0 {
+                    return self.hold_on_several(&name);
+                }
                 let leg = self.leg();
                 let timeout_ms = self.units(200);
                 let four_eyes = self.below(6) == 0;
-                Step::Hold { id: id(&name), leg, timeout_ms, four_eyes }
+                Step::hold(id(&name), leg, timeout_ms, four_eyes)
             }
             2..4 => post_step(&self.recent_hold(), self.part()),
             4 => Step::Void { hold: id(&self.recent_hold()) },
@@ -122,9 +134,31 @@ impl Generator {
             }
             20..24 => post_part(&self.recent_hold(), self.units(6)),
             24..27 => adjust(&self.recent_hold(), 4 * self.part(), 20 * self.part()),
+            32..37 => post_part(&self.recent_hold(), self.units(12)),
+            37..39 => refund(&self.recent_hold(), None, self.units(12)),
+            39 => adjust(&self.recent_hold(), self.units(80), 0),
             27 => open_step(NAMES[2 + 2 * self.below(2)], self.part()),
             _ => Step::Transfer(self.leg()),
         }
+    }
+
+    /// Its amount is a little more than the first source has, so that captures cross from one source to the next.
+    fn hold_on_several(&mut self, name: &str) -> Step {
+        let to = self.name();
+        let first = self.below(3);
+        let others = (first..first + 3).map(|at| account(NAMES[at % 3])).filter(|name| *name != to);
+        let mut from: Vec<_> = others.take(2 + self.below(2)).collect();
+        let last = account(NAMES[if self.below(5) == 0 { 4 } else { 3 }]);
+        from.extend((last != to && self.below(3) == 0).then_some(last));
+        from.sort_by_key(|source| (source.is_world(), self.available(source) > 12));
+        let amount = amount(self.available(&from[0]).min(40) + self.units(20));
+        let timeout_ms = self.units(250);
+        let four_eyes = self.below(8) == 0;
+        Step::Hold { id: id(name), from, to, amount, memo: String::new(), timeout_ms, four_eyes }
+    }
+
+    fn available(&self, name: &Account) -> u64 {
+        self.model.accounts.get(name).map_or(0, |(balance, _)| (balance - self.model.held(name)).max(0) as u64)
     }
 
     fn refund(&mut self, originals: &mut Vec<Request>) -> Step {

@@ -201,7 +201,7 @@ fn four_eyes_hold_can_shrink_but_not_grow() {
         let request = chain.transaction(&format!("r{}", chain.blocks.len()), [step]);
         chain.send(request.by(Author::parse(author).ok()))
     };
-    by("kim", Step::Hold { id: id("h"), leg: leg("alice", "shop", 30), timeout_ms: 100, four_eyes: true });
+    by("kim", Step::hold(id("h"), leg("alice", "shop", 30), 100, true));
     for author in ["kim", "lee"] {
         assert_eq!([by(author, adjust("h", 31, 0)), by(author, adjust("h", 1, 101))], ["four_eyes_hold"; 2]);
     }

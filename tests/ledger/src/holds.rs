@@ -239,11 +239,11 @@ fn canonical_bytes_of_linked_transfers_and_holds() {
         assert_eq!(hex(&request("x", operation).encode()), bytes);
     }
     let bytes: Vec<u8> = Refusal::all().map(|refusal| Outcome::Refused(refusal).byte()).collect();
-    assert_eq!(bytes, (1..=35).collect::<Vec<u8>>());
+    assert_eq!(bytes, (1..=36).collect::<Vec<u8>>());
     for refusal in Refusal::all().map(Outcome::Refused) {
         assert_eq!(Outcome::from_byte(refusal.byte()), Ok(refusal));
     }
-    assert!(Outcome::from_byte(36).is_err());
+    assert!(Outcome::from_byte(37).is_err());
     let key = pending_key(&RequestId::parse("p").unwrap());
     assert_eq!(key, Hash::of(&[b"raftbank/pending/1\n", b"p"]));
 }
@@ -295,7 +295,7 @@ fn hold_encoding_matches_the_format() {
     let row = Pending {
         status: PendingStatus::Posted,
         expires_ms: 258,
-        from: account("a"),
+        from: Payers::One(account("a")),
         to: account("b"),
         amount: amount(9),
         posted: 7,

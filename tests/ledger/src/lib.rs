@@ -34,6 +34,7 @@ mod onboarding;
 mod properties;
 mod resolving;
 mod rules;
+mod several_payers;
 mod state_tree;
 mod transaction_format;
 mod transactions;

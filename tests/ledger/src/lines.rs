@@ -97,7 +97,7 @@ fn refused_refund_of_a_linked_transfer_lists_its_legs_backwards_and_moves_nothin
 
 #[test]
 fn hold_of_the_same_transaction_needs_no_lookup() {
-    let placed = Step::Hold { id: id("h"), leg: leg("a", "b", "40", "room"), timeout_ms: 5, four_eyes: false };
+    let placed = Step::hold(id("h"), leg("a", "b", "40", "room"), 5, false);
     let voided = executed(vec![placed, Step::Void { hold: id("h") }], Vec::new(), &[(1, 0, leg("a", "b", "40", ""))]);
     assert_eq!(
         printed(&entry("t", voided, &[]), &[]),
@@ -108,6 +108,7 @@ fn hold_of_the_same_transaction_needs_no_lookup() {
 #[test]
 fn hold_is_not_taken_from_a_refused_request() {
     let Pending { from, to, amount, .. } = hold("h", "", "1").pending;
+    let from = from.first().clone();
     let operation = Operation::Pending { from, to, amount, timeout_ms: 5, memo: String::new(), four_eyes: false };
     let refused = Entry { outcome: Outcome::Refused(Refusal::InsufficientFunds), ..entry("h", operation, &[]) };
     assert_eq!(RelatedHold::placed_by(&refused, &id("h"), 0), None);

@@ -13,11 +13,14 @@ pub(super) type Move = (Account, Account, u64);
 
 #[derive(Clone)]
 pub(super) struct Hold {
-    from: Account,
+    from: Vec<Account>,
     to: Account,
+    /// The position of the payer of each unit that it reserves, in order.
+    reserved: Vec<usize>,
+    /// Likewise for the units that it has captured and not refunded.
+    unrepaid: Vec<usize>,
     /// The author of a four-eyes hold.
     maker: Option<Author>,
-    pub amount: u64,
     pub captured: u64,
     pub expires_ms: u64,
     pub ended: Option<Refused>,
@@ -25,6 +28,19 @@ pub(super) struct Hold {
     captures: Vec<(Key, u64)>,
     /// How many of the first captures those refunds cover, and what is left of these together.
     covered: (usize, u64),
+}
+
+impl Hold {
+    pub fn amount(&self) -> u64 {
+        self.reserved.len() as u64
+    }
+
+    /// These units by payer, in order.
+    fn by_payer(&self, units: &[usize]) -> Vec<(Account, u64)> {
+        let count = |position: usize| units.iter().filter(|unit| **unit == position).count() as u64;
+        let all = self.from.iter().enumerate().map(|(position, payer)| (payer.clone(), count(position)));
+        all.filter(|(_, units)| *units > 0).collect()
+    }
 }
 
 /// Something that a payment moved, or a hold that it placed.
@@ -50,6 +66,8 @@ pub(super) struct Model {
     /// Payer, payee and the refundable remainder.
     left: BTreeMap<Key, Move>,
     parts: BTreeMap<RequestId, Vec<Part>>,
+    /// The units that each capture took, as in [`Hold::reserved`].
+    taken: BTreeMap<Key, Vec<usize>>,
     ids: BTreeSet<RequestId>,
     closed_accounts: BTreeSet<Account>,
     closed_days: BTreeSet<Day>,
@@ -91,8 +109,8 @@ impl Model {
     }
 
     pub fn held(&self, account: &Account) -> i128 {
-        let open = self.holds.values().filter(|hold| hold.ended.is_none() && hold.from == *account);
-        open.map(|hold| i128::from(hold.amount)).sum()
+        let open = self.holds.values().filter(|hold| hold.ended.is_none());
+        open.flat_map(|hold| hold.reserved.iter().filter(|unit| hold.from[**unit] == *account)).count() as i128
     }
 
     fn apply(&mut self, request @ Request { id, date, operation, limit, .. }: &Request) -> Result<(), Refused> {
@@ -104,13 +122,17 @@ impl Model {
             Operation::Open { account, asset, overdraft } => vec![Step::Open { account, asset, overdraft }],
             Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
                 self.ids.remove(id);
-                vec![Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }]
+                vec![Step::hold(id.clone(), Leg { from, to, amount, memo }, timeout_ms, four_eyes)]
             }
             Operation::Post { pending, amount, memo } => {
-                ensure(self.open_hold(&pending)?.amount <= allowance || amount.is_some(), "exceeds_limit")?;
+                self.single_hold(&pending)?;
+                ensure(self.open_hold(&pending)?.amount() <= allowance || amount.is_some(), "exceeds_limit")?;
                 vec![Step::Post { hold: pending, amount, memo }]
             }
-            Operation::Void { pending } => vec![Step::Void { hold: pending }],
+            Operation::Void { pending } => {
+                self.single_hold(&pending)?;
+                vec![Step::Void { hold: pending }]
+            }
             Operation::Reverse { original, amount, memo } => {
                 let parts = self.parts.get(&original.id).ok_or("unknown_request")?;
                 if let Operation::Linked { legs } = &original.operation {
@@ -119,7 +141,12 @@ impl Model {
                 }
                 vec![Step::Refund { request: original.id, step: None, amount, memo, force: false }]
             }
-            Operation::Transaction(transaction) => transaction.steps,
+            Operation::Transaction(transaction) => {
+                if transaction.hold_ids().any(|hold| hold == id) {
+                    self.ids.remove(id);
+                }
+                transaction.steps
+            }
             control => return self.control(&control),
         };
         let mut parts = Vec::new();
@@ -185,18 +212,24 @@ impl Model {
                 return Ok(vec![vec![self.refundable(key)]]);
             }
             Step::Draw { from, to, amount, .. } => return self.draw(key, &from, &to, amount.map(units)),
-            Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
+            Step::Hold { id, from, to, amount, timeout_ms, four_eyes, .. } => {
                 ensure(self.ids.insert(id.clone()), "hold_id_taken")?;
-                self.check(&from, &to, units(amount))?;
+                let reserved = self.reserve(&from, &to, units(amount))?;
                 let key = (id.clone(), 0, 0);
-                self.left.insert(key.clone(), (from.clone(), to.clone(), 0));
+                self.left.insert(key.clone(), (from[0].clone(), to.clone(), 0));
                 self.parts.insert(id.clone(), vec![Part { step: 0, keys: vec![key.clone()], is_in_whole: true }]);
-                let maker = request.by.clone().filter(|_| four_eyes);
-                let expires_ms = self.time_ms + timeout_ms;
-                let amount = units(amount);
-                let captures = Vec::new();
-                let covered = (0, 0);
-                let hold = Hold { from, to, maker, amount, captured: 0, expires_ms, ended: None, captures, covered };
+                let hold = Hold {
+                    from,
+                    to,
+                    reserved,
+                    unrepaid: Vec::new(),
+                    maker: request.by.clone().filter(|_| four_eyes),
+                    captured: 0,
+                    expires_ms: self.time_ms + timeout_ms,
+                    ended: None,
+                    captures: Vec::new(),
+                    covered: (0, 0),
+                };
                 self.holds.insert(id, hold);
                 return Ok(vec![vec![key]]);
             }
@@ -239,6 +272,22 @@ impl Model {
         Ok(parts)
     }
 
+    /// The units that a hold would reserve, as in [`Hold::reserved`].
+    fn reserve(&self, sources: &[Account], to: &Account, units: u64) -> Result<Vec<usize>, Refused> {
+        let mut reserved = Vec::new();
+        for (position, from) in sources.iter().enumerate() {
+            self.check_parties(from, to)?;
+            let missing = units - reserved.len() as u64;
+            let available = (self.accounts[from].0 - self.held(from)).max(0) as u64;
+            let share = if sources.last() == Some(from) { missing } else { missing.min(available) };
+            if share > 0 {
+                self.check(from, to, share)?;
+            }
+            reserved.extend((0..share).map(|_| position));
+        }
+        Ok(reserved)
+    }
+
     fn capture(
         &mut self,
         request: &Request,
@@ -248,37 +297,47 @@ impl Model {
         is_final: bool,
     ) -> Result<Vec<Vec<Key>>, Refused> {
         let mut hold = self.open_hold(&id)?.clone();
-        let captured = amount.map_or(hold.amount, units);
+        let captured = amount.map_or(hold.amount(), units);
         ensure(hold.maker.is_none() || hold.maker != request.by, "same_author")?;
-        ensure(captured <= hold.amount, "exceeds_pending")?;
-        self.check_parties(&hold.from, &hold.to)?;
-        ensure(!self.frozen.contains(&hold.from), "account_frozen")?;
-        // The funds are reserved, even if the payer has fallen into debt since.
-        self.pay(&hold.from, &hold.to, captured, true)?;
+        ensure(captured <= hold.amount(), "exceeds_pending")?;
+        let taken = hold.reserved[..captured as usize].to_vec();
+        for (from, share) in hold.by_payer(&taken) {
+            self.check_parties(&from, &hold.to)?;
+            ensure(!self.frozen.contains(&from), "account_frozen")?;
+            // The funds are reserved, even if the payer has fallen into debt since.
+            self.pay(&from, &hold.to, share, true)?;
+        }
         hold.captured += captured;
         hold.captures.push((key.clone(), captured));
-        if is_final || captured == hold.amount {
+        hold.unrepaid.extend(&taken);
+        hold.unrepaid.sort_unstable();
+        if is_final || captured == hold.amount() {
             hold.ended = Some("already_posted");
         } else {
-            hold.amount -= captured;
+            hold.reserved.drain(..captured as usize);
         }
+        self.left.insert(key.clone(), (hold.from[0].clone(), hold.to.clone(), captured));
+        self.taken.insert(key.clone(), taken);
         self.holds.insert(id.clone(), hold);
         self.left.get_mut(&(id.clone(), 0, 0)).unwrap().2 += captured;
-        Ok(vec![vec![self.refundable(key), (id, 0, 0)]])
+        Ok(vec![vec![key, (id, 0, 0)]])
     }
 
     fn adjust(&mut self, id: RequestId, amount: Option<Money>, timeout_ms: Option<u64>) -> Result<(), Refused> {
-        let old = self.open_hold(&id)?.clone();
-        let amount = amount.map_or(old.amount, units);
-        let expires_ms = timeout_ms.map_or(old.expires_ms, |timeout_ms| self.time_ms + timeout_ms);
-        if amount > old.amount || expires_ms > old.expires_ms {
-            ensure(old.maker.is_none(), "four_eyes_hold")?;
-            ensure(!self.frozen.contains(&old.from), "account_frozen")?;
+        let mut hold = self.open_hold(&id)?.clone();
+        let before = hold.amount();
+        let amount = amount.map_or(before, units);
+        let expires_ms = timeout_ms.map_or(hold.expires_ms, |timeout_ms| self.time_ms + timeout_ms);
+        hold.reserved.truncate(amount as usize);
+        if amount > before || expires_ms > hold.expires_ms {
+            ensure(hold.maker.is_none(), "four_eyes_hold")?;
+            ensure(hold.reserved.iter().all(|unit| !self.frozen.contains(&hold.from[*unit])), "account_frozen")?;
         }
-        if amount > old.amount {
-            self.check(&old.from, &old.to, amount - old.amount)?;
+        if amount > before {
+            hold.reserved.extend(self.reserve(&hold.from, &hold.to, amount - before)?);
+            hold.reserved.sort_unstable();
         }
-        self.holds.insert(id, Hold { amount, expires_ms, ..old });
+        self.holds.insert(id, Hold { expires_ms, ..hold });
         Ok(())
     }
 
@@ -292,7 +351,9 @@ impl Model {
             let (from, to, _) = self.left[&part.keys[0]].clone();
             let back = self.remainder(part).min(owed);
             if back > 0 {
-                self.pay(&to, &from, back, force)?;
+                for (from, share) in self.repaid(part, back).unwrap_or(vec![(from, back)]).into_iter().rev() {
+                    self.pay(&to, &from, share, force)?;
+                }
                 match (self.covering(part).cloned(), &part.keys[..]) {
                     (Some(hold), _) => self.holds.get_mut(&hold).unwrap().covered.1 -= back,
                     (None, [(id, ..)]) if self.holds.contains_key(id) => self.charge_captures(id, back),
@@ -305,6 +366,24 @@ impl Model {
             }
         }
         Ok(())
+    }
+
+    /// Divides a refund among the payers, if its part belongs to a hold.
+    fn repaid(&mut self, part: &Part, back: u64) -> Option<Vec<(Account, u64)>> {
+        let mut own = self.taken.get(&part.keys[0]).cloned();
+        if let Some(own) = &mut own {
+            own.truncate(self.remainder(part) as usize);
+        }
+        let hold = self.holds.get_mut(&part.keys.last()?.0)?;
+        let mut repaid = Vec::new();
+        for _ in 0..back {
+            let is_owed = |unit: &usize| hold.unrepaid.contains(unit);
+            let of_capture = own.as_mut().and_then(|own| Some(own.remove(own.iter().rposition(is_owed)?)));
+            let unit = of_capture.unwrap_or(*hold.unrepaid.last().unwrap());
+            hold.unrepaid.remove(hold.unrepaid.iter().position(|other| *other == unit).unwrap());
+            repaid.push(unit);
+        }
+        Some(hold.by_payer(&repaid))
     }
 
     fn remainder(&self, part: &Part) -> u64 {
@@ -349,6 +428,10 @@ impl Model {
     fn open_hold(&mut self, id: &RequestId) -> Result<&mut Hold, Refused> {
         let hold = self.holds.get_mut(id).ok_or("unknown_pending")?;
         hold.ended.map_or(Ok(hold), Err)
+    }
+
+    fn single_hold(&self, id: &RequestId) -> Result<(), Refused> {
+        ensure(self.holds.get(id).is_some_and(|hold| hold.from.len() == 1), "unknown_pending")
     }
 
     fn check_parties(&self, from: &Account, to: &Account) -> Result<(), Refused> {

@@ -9,13 +9,14 @@ use super::archive::{fetch, restored};
 use super::generator::Generator;
 use super::model::{Model, Move, units};
 use super::transactions::{NOW_MS, finalized, id};
+use super::wallet::reserved;
 use super::*;
 
 /// A verb or a kind of step, and its outcome.
 type Case = (&'static str, &'static str);
 
 /// The time and the requests of each block after [`finalized`]. One seed in five stays at level 2; the others reach
-/// level 3 after a few blocks, with open holds and refund totals from before.
+/// level 3 after a few blocks, with open holds and refund totals from before. Half of those then reach level 6.
 fn batches(seed: u64) -> Vec<(u64, Vec<Request>)> {
     let mut generator = Generator::new(seed, &finalized().0);
     let batch = |round| {
@@ -25,9 +26,13 @@ fn batches(seed: u64) -> Vec<(u64, Vec<Request>)> {
             generator.level = WALLET_LEVEL;
             return (time_ms, vec![Request::raise_level(id("wallets"), WALLET_LEVEL)]);
         }
+        if seed % 5 > 2 && round == 7 {
+            generator.level = SOURCES_LEVEL;
+            return (time_ms, vec![Request::raise_level(id("sources"), SOURCES_LEVEL)]);
+        }
         (time_ms, (0..=generator.below(5)).map(|_| generator.request()).collect())
     };
-    (0..30).map(batch).collect()
+    (0..if seed % 5 > 2 { 45 } else { 30 }).map(batch).collect()
 }
 
 /// The lines of an entry that changed balances. `state` is any after the entry.
@@ -63,6 +68,8 @@ fn ledger_agrees_with_the_model_however_its_state_is_reached() {
         ("Account opened", "committed account_exists"),
         ("forced", "committed exceeds_original account_closed"),
         ("refund total of an open hold", "evicted"),
+        ("hold on several", "committed insufficient_funds account_frozen account_closed unknown_account"),
+        ("several payers in", "hold post void adjust reverse expiry"),
     ];
     let cases = expected.iter().flat_map(|(what, outcomes)| outcomes.split(' ').map(|outcome| (*what, outcome)));
     assert_eq!(cases.filter(|case| !seen.contains(case)).collect::<Vec<_>>(), [], "never seen");
@@ -88,6 +95,8 @@ fn compare(seed: u64) -> Vec<Case> {
         assert_eq!(moves, model.moves, "seed {seed}: {batch:#?}");
         assert_state_matches(&leader, &model, seed);
         seen.extend(block.entries.iter().flat_map(cases_of));
+        let has_expired = |hold: &Pending| hold.status == PendingStatus::Expired && hold.parties().count() > 2;
+        seen.extend(leader.pendings().rows().values().any(has_expired).then_some(("several payers in", "expiry")));
 
         // The follower checks each block before it commits the previous one, and evicts now and then. Its indexer takes
         // the changes without executing anything.
@@ -124,18 +133,28 @@ fn assert_state_matches(state: &State, model: &Model, seed: u64) {
     let found = state.pendings().rows().iter();
     let found = found.map(|(id, hold)| (id, hold.is_open(), units(hold.amount), hold.posted, hold.expires_ms));
     let expected = model.holds.iter();
-    let expected = expected.map(|(id, hold)| (id, hold.ended.is_none(), hold.amount, hold.captured, hold.expires_ms));
+    let expected = expected.map(|(id, hold)| (id, hold.ended.is_none(), hold.amount(), hold.captured, hold.expires_ms));
     assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>(), "seed {seed}");
 }
 
 /// An entry's verb, and the steps that committed or the one that was refused.
 fn cases_of(entry: &Entry) -> Vec<Case> {
     let mut names = vec![entry.request.verb()];
+    let mut shared = Vec::new();
     if let Some(Transaction { steps, failure, .. }) = entry.request.transaction() {
         let decided = (0..).zip(steps).filter(|(number, _)| failure.as_ref().is_none_or(|it| it.step == *number));
-        names.extend(decided.map(|(_, step)| if step.is_forced() { "forced" } else { step.summary().kind.label() }));
+        names.extend(decided.map(|(_, step)| match step {
+            Step::Hold { from, .. } if from.len() > 1 => "hold on several",
+            _ if step.is_forced() => "forced",
+            _ => step.summary().kind.label(),
+        }));
+        let is_shared = |pair: &&[EntryLine<'_>]| {
+            pair[0].hold.is_some() && (pair[0].step, pair[0].refunded_step) == (pair[1].step, pair[1].refunded_step)
+        };
+        let lines = entry.lines(&[]);
+        shared.extend(lines.windows(2).filter(is_shared).map(|pair| ("several payers in", steps[pair[0].step].op())));
     }
-    names.into_iter().map(|name| (name, entry.outcome.code())).collect()
+    names.into_iter().map(|name| (name, entry.outcome.code())).chain(shared).collect()
 }
 
 /// Needs no model, so it also holds where the model shares a mistake with the ledger.
@@ -195,28 +214,34 @@ fn assert_keeps_the_rules(before: &State, entry: &Entry, lines: &[EntryLine<'_>]
     }
     for (id, hold) in after.pendings().open() {
         let old = before.pendings().get(id);
-        let grew = old.is_some_and(|old| hold.held() > old.held() || hold.expires_ms > old.expires_ms);
-        assert!(!(before.is_frozen(&hold.from) && (grew || old.is_none())), "{} is frozen: {entry:?}", hold.from);
+        let grew = old.is_some_and(|old| reserved(hold) > reserved(old) || hold.expires_ms > old.expires_ms);
+        for (position, (payer, held)) in hold.held_by_payer().enumerate() {
+            let was = old.and_then(|old| old.held_by_payer().nth(position)).map_or(0, |(_, held)| held);
+            let is_extended = held > 0 && old.is_some_and(|old| hold.expires_ms > old.expires_ms);
+            assert!(!(before.is_frozen(payer) && (held > was || is_extended)), "{payer} is frozen: {entry:?}");
+        }
         assert!(!(grew && hold.not_by.is_some()), "{id} needs four eyes: {entry:?}");
         assert!(hold.expires_ms > after.tip().time_ms, "{id} is overdue");
     }
 }
 
-type Payers = Vec<(Account, u64)>;
+type Paid = Vec<(Account, u64)>;
 
 /// What has been paid and not yet refunded, according to the lines alone.
 #[derive(Default)]
 struct RefundAudit {
     /// By request and step: its kind, and its payers in order.
-    steps: BTreeMap<(RequestId, usize), (LineKind, Payers)>,
-    holds: BTreeMap<RequestId, u64>,
+    steps: BTreeMap<(RequestId, usize), (LineKind, Paid)>,
+    /// By hold and payer.
+    holds: BTreeMap<(RequestId, Account), u64>,
 }
 
 impl RefundAudit {
     /// Returns the kind of the step that the line refunds, unless it names a hold instead.
     fn book(&mut self, id: &RequestId, line: &EntryLine<'_>) -> Option<&'static str> {
         let amount = units(line.amount);
-        let of_hold = line.hold.map(|hold| self.holds.entry(hold.clone()).or_default());
+        let payer = Account::clone(if line.refunds.is_some() { &line.to } else { &line.from });
+        let of_hold = line.hold.map(|hold| self.holds.entry((hold.clone(), payer)).or_default());
         let Some(payment) = line.refunds else {
             if let Some(left) = of_hold {
                 *left += amount;
@@ -226,12 +251,18 @@ impl RefundAudit {
             return None;
         };
         if let Some(left) = of_hold {
-            *left = left.checked_sub(amount).expect("at most what the hold captured");
+            *left = left.checked_sub(amount).expect("at most what the hold captured from this payer");
         }
         let Some((kind, payers)) = self.steps.get_mut(&(payment.clone(), line.refunded_step.unwrap_or(0))) else {
             assert!(line.hold.is_some(), "it refunds nothing that was paid: {line:?}");
             return None;
         };
+        if line.hold.is_some() {
+            // Refunds by the hold's id have their own order, so a capture bounds only the sum.
+            let left = payers.drain(..).map(|(_, left)| left).sum::<u64>().checked_sub(amount);
+            payers.push((line.to.clone().into_owned(), left.expect("at most what was captured")));
+            return Some(kind.label());
+        }
         let (payer, left) = payers.iter_mut().rfind(|(_, left)| *left > 0).expect("something is left");
         assert_eq!(*payer, *line.to, "the last source comes first");
         *left = left.checked_sub(amount).expect("at most what the payer gave");

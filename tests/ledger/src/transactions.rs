@@ -25,7 +25,7 @@ pub(super) fn pay(from: &str, to: &str, value: u64) -> Step {
 }
 
 pub(super) fn hold(name: &str, leg: Leg, timeout_ms: u64) -> Step {
-    Step::Hold { id: id(name), leg, timeout_ms, four_eyes: false }
+    Step::hold(id(name), leg, timeout_ms, false)
 }
 
 /// A value of 0 posts the whole hold.
@@ -200,7 +200,7 @@ fn refund_must_quote_a_committed_payment_exactly() {
 #[test]
 fn transaction_cannot_approve_its_own_four_eyes_hold() {
     let (mut state, _) = finalized();
-    let strict = Step::Hold { id: id("h"), leg: leg("alice", "bob", 5), timeout_ms: 99, four_eyes: true };
+    let strict = Step::hold(id("h"), leg("alice", "bob", 5), 99, true);
     let by = |id, author, steps| request(id, transaction(steps, &[])).by(Author::parse(author).ok());
     let batch = vec![
         by("a", "kim", vec![strict.clone(), post_step("h", 0)]),

@@ -34,6 +34,11 @@ pub(super) fn forced(step: Step) -> Step {
     }
 }
 
+/// What a hold reserves now, of all its payers.
+pub(super) fn reserved(hold: &Pending) -> Balance {
+    hold.held_by_payer().map(|(_, held)| held).sum()
+}
+
 /// A value of 0 lists no asset.
 pub(super) fn limited(request: Request, value: u64) -> Request {
     request.with_limit(AmountLimit::new(Vec::from_iter((value > 0).then(|| amount(value)))).unwrap()).unwrap()
@@ -116,7 +121,7 @@ impl Chain {
     /// A hold's status, the amount that it reserves, and the sum of its captures.
     pub fn hold(&self, name: &str) -> (&'static str, Balance, u64) {
         let hold = self.state.pendings().get(&id(name)).unwrap();
-        (hold.status.code(), hold.held(), hold.posted)
+        (hold.status.code(), reserved(hold), hold.posted)
     }
 
     /// Asserts that the last block is valid after an eviction of all that precedes it, and after a restart there.

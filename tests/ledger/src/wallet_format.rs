@@ -108,7 +108,7 @@ fn offsets_and_covered_captures_match_the_specification() {
 fn unknown_step_is_from_a_newer_version() {
     let mut bytes = of_steps([post_part("h", 4)]).encode();
     let at = bytes.iter().position(|byte| *byte == 0x43).unwrap();
-    for (byte, is_newer) in [(0x45, true), (Verb::Freeze.byte(), true), (0, false)] {
+    for (byte, is_newer) in [(0x46, true), (Verb::Freeze.byte(), true), (0, false)] {
         bytes[at] = byte;
         assert_eq!(Request::decode(&bytes).unwrap_err().is_newer(), is_newer, "{byte}");
     }

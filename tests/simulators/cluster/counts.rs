@@ -20,6 +20,8 @@ crate::simulators::kernel::counts! {
     attested: "attestations",
     too_early: "requests refused before the finalize",
     split_draws: "wallets: draws from several sources",
+    split_holds: "wallets: holds on several accounts placed, adjusted or voided",
+    split_hold_payments: "wallets: captures and refunds of several accounts",
     sweeps: "wallets: sweeps",
     draws_refunded: "wallets: refunds to a source of a draw",
     effects_told: "wallets: effects in answers",

@@ -57,7 +57,7 @@ impl Effects {
 
     fn follow_hold(&mut self, step: &Step) -> Option<()> {
         match step {
-            Step::Hold { id, leg, .. } => _ = self.held.insert(id.clone(), effect(&leg.from, &leg.to, leg.amount)),
+            Step::Hold { id, from, to, amount, .. } => _ = self.held.insert(id.clone(), effect(&from[0], to, *amount)),
             Step::Adjust { hold, amount: Some(amount), .. } => self.held.get_mut(hold)?.amount = *amount,
             Step::PartialPost { hold, amount, .. } => {
                 let held = &mut self.held.get_mut(hold)?.amount.amount;

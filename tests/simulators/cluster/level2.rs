@@ -71,15 +71,20 @@ pub(super) struct Draft<'a> {
 }
 
 impl Draft<'_> {
+    /// An unused id for a hold that the next step places.
+    pub fn next_hold_id(&self) -> RequestId {
+        id(&format!("{}.", self.own), self.steps.len() as u64)
+    }
+
     /// A step that places a hold.
     pub fn place_hold(&mut self, rng: &mut Rng, four_eyes_per_mille: u64) -> Step {
         // Only ids that are certainly taken, because a later request must keep its own.
         let taken = pick(rng, self.old).filter(|_| rng.chance(100)).map(|old| old.id.clone());
-        let id = taken.unwrap_or_else(|| id(&format!("{}.", self.own), self.steps.len() as u64));
+        let id = taken.unwrap_or_else(|| self.next_hold_id());
         let leg = leg(rng);
         let timeout_ms = rng.pick(&[1, 1_000, 60_000, 60_000]);
         self.holds.push((id.clone(), leg.amount));
-        Step::Hold { id, leg, timeout_ms, four_eyes: rng.chance(four_eyes_per_mille) }
+        Step::hold(id, leg, timeout_ms, rng.chance(four_eyes_per_mille))
     }
 }
 
@@ -126,7 +131,7 @@ pub(super) fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
 /// The holds that a request places if it commits.
 fn holds_of(request: &Request) -> Vec<(RequestId, Money)> {
     let of_step = |step: &Step| match step {
-        Step::Hold { id, leg, .. } => Some((id.clone(), leg.amount)),
+        Step::Hold { id, amount, .. } => Some((id.clone(), *amount)),
         _ => None,
     };
     match &request.operation {

@@ -44,7 +44,7 @@ fn limit(rng: &mut Rng) -> AmountLimit {
     AmountLimit::new(amounts.collect()).expect("different assets")
 }
 
-fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
+pub(super) fn step(rng: &mut Rng, draft: &mut Draft<'_>) -> Step {
     // The newest holds are the most likely to be open.
     let hold = pick(rng, &draft.holds.iter().rev().take(2).collect::<Vec<_>>()).cloned();
     let step = match (rng.below(20), hold) {

@@ -37,6 +37,7 @@ mod forks;
 mod hung_disks;
 mod level2;
 mod level3;
+mod level6;
 mod liar;
 pub(crate) mod machine;
 mod many;

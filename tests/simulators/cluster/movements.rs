@@ -67,8 +67,8 @@ fn payments<'a>(block: &'a Block, index: u32, effects: &'a Effects) -> Vec<Payme
     let mut all = match &block.entries[index as usize].request.operation {
         Operation::Linked { legs } => legs.iter().map(|leg| (0, (&leg.from, &leg.to, leg.amount))).collect::<Vec<_>>(),
         Operation::Transaction(transaction) => {
-            let legs = (0..).zip(transaction.steps.iter().map(Step::leg));
-            legs.filter_map(|(step, leg)| leg.map(|leg| (step, (&leg.from, &leg.to, leg.amount)))).collect()
+            let legs = (0..).zip(transaction.steps.iter().map(Step::terms));
+            legs.filter_map(|(step, terms)| Some((step, terms?))).collect()
         }
         _ => Vec::new(),
     };

@@ -4,7 +4,7 @@ use anyhow::Result;
 use raftbank_ledger::{Block, Genesis, LEVEL_MAX, NodeName, Outcome, Request, Seed, State};
 
 use super::machine::START_MS;
-use super::{Counts, level2, level3, requests};
+use super::{Counts, level2, level3, level6, requests};
 use crate::simulators::kernel::Rng;
 
 /// Returns a genesis block of the newest level and 100 blocks after it. Adds what their entries did to `counts`.
@@ -23,7 +23,7 @@ pub fn random_chain(seed: u64, counts: &mut Counts) -> Result<Vec<Block>> {
                 with_refused || state.request(&old.id).is_some_and(|record| record.outcome == Outcome::Committed)
             };
             let recent: Vec<_> = sent.iter().rev().filter(is_usable).take(6).collect();
-            let write = if rng.chance(600) { level3::write } else { level2::write };
+            let write = [level2::write, level3::write, level6::write][rng.weighted(&[30, 45, 25])];
             let request = write(&mut rng, "c", sent.len() as u64, &recent);
             let attests = |request: &Request| request.attestation().is_some();
             if !(attests(&request) && sent[first..].iter().any(attests)) {
@@ -35,6 +35,7 @@ pub fn random_chain(seed: u64, counts: &mut Counts) -> Result<Vec<Block>> {
         state.commit(executed, &block.header)?;
         for entry in &block.entries {
             counts.count_level_3(entry);
+            counts.count_level_6(entry);
         }
         blocks.push(block);
     }

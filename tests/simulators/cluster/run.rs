@@ -273,6 +273,7 @@ impl World {
     fn count_outcomes(&mut self, block: &Block) {
         for entry in &block.entries {
             self.counts.count_level_3(entry);
+            self.counts.count_level_6(entry);
             self.counts.wallets_after_finalize +=
                 u64::from(self.spec.level < WALLET_LEVEL && level3::is_used_by(&entry.request));
             self.counts.with_metadata += u64::from(!entry.request.metadata.is_empty());

@@ -53,7 +53,7 @@ pub async fn sweep(context: &mut Context, args: SweepArgs) -> Result<(), Failure
 
 async fn run(context: &mut Context, args: SweepArgs, typed: Option<String>) -> Result<(), Failure> {
     let SweepArgs { from, to, asset, memo, date, write } = args;
-    let from = Sources(from.split(',').map(|name| name.trim().to_owned()).collect());
+    let from = Sources::typed(&from);
     let step = match typed.map(Amount::Typed) {
         None => NewStep::Sweep { from, to, asset: asset.asset, memo: memo.memo },
         amount => NewStep::Draw { from, to, amount, asset: asset.asset, memo: memo.memo },

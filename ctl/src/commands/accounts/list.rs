@@ -7,7 +7,7 @@ use clap::Args;
 use raftbank_client::bodies::{AccountBody, AccountsBody};
 use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
-use raftbank_client::{ScannedAccount, TrialBalance, prefix};
+use raftbank_client::{ScannedAccount, TrialBalance, balance_range, prefix};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 use tempfile::SpooledTempFile;
 
@@ -32,6 +32,7 @@ const BATCH_ROWS: u64 = 4_096;
 Examples:
   bankctl accounts
   bankctl accounts --prefix seller:    # only these, with their total
+  bankctl accounts --prefix cash: --max-balance 4.99
   bankctl accounts --at 2026-11-30     # by value date, up to and including that day")]
 pub struct AccountsArgs {
     #[command(flatten)]
@@ -43,10 +44,17 @@ pub struct AccountsArgs {
     /// Only these accounts: `sales` covers `sales:eu`, and `sales*` also `salestax`.
     #[arg(long, value_name = "PREFIX", allow_hyphen_values = true)]
     prefix: Option<String>,
+    /// Only accounts with at least this balance, such as -20 or 5.00, in whichever asset.
+    #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
+    min_balance: Option<String>,
+    /// Only accounts with at most this balance.
+    #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
+    max_balance: Option<String>,
 }
 
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
     let prefix = args.prefix.as_deref().map(prefix).transpose()?.unwrap_or_default();
+    let balances = balance_range(args.min_balance.as_deref(), args.max_balance.as_deref())?;
     let LocalArg { local } = args.local;
     let (context, at) = context.for_balances(args.at.as_ref(), args.local).await?;
     let format = context.out.format;
@@ -58,7 +66,7 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
     };
     let mut implicit = Vec::new();
     let visit = |row: ScannedAccount| {
-        if !prefix.matches(&row.account) {
+        if !prefix.matches(&row.account) || !balances.includes(row.state.balance, row.state.asset.decimals()) {
             return;
         }
         if row.is_implicit {

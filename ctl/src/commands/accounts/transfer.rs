@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use raftbank_client::Form;
-use raftbank_client::bodies::{Amount, NewMetadata, NewStep};
+use raftbank_client::bodies::{Amount, NewMetadata, NewStep, Sources};
 
 use super::batch;
 use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs, hold_timeout};
@@ -82,13 +82,17 @@ impl TransferArgs {
 #[command(after_help = "\
 Use this request's id to capture, adjust or void the hold. `transfer --pending` sends the same request.
 
+With several accounts, each gives what it has available, and only the last may use its overdraft. A capture takes them
+in the same order.
+
 Examples:
   bankctl hold alice bob 40 --id hold-7         # then: capture hold-7, or void hold-7
   bankctl hold alice bob 40 --expires-in 30m --memo \"room 12\"
+  bankctl hold promo:ada,cash:ada shop 2.00     # promotional credit first, then cash
   bankctl hold alice bob 5000 --four-eyes       # another user must capture it")]
 pub struct HoldArgs {
-    /// The account whose funds are held.
-    #[arg(allow_hyphen_values = true)]
+    /// The account whose funds are held, or up to 8 in order, separated by commas.
+    #[arg(value_name = "FROM[,FROM...]", allow_hyphen_values = true)]
     pub from: String,
     /// The account that a capture pays.
     #[arg(allow_hyphen_values = true)]
@@ -154,8 +158,8 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
     let step = match args.pending {
         // A hold that is a request of its own has the request's id.
         Some(timeout_ms) => NewStep::Hold {
-            id: "hold".to_owned(),
-            from,
+            id: args.id.or_generated()?.to_string(),
+            from: Sources::typed(&from),
             to,
             amount,
             asset,

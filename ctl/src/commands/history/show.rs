@@ -4,7 +4,7 @@ use clap::Args;
 use raftbank_client::bodies::RequestBody;
 use raftbank_client::payment::{Summary, amount_caveats, listed_day, refund_sentence, retain_lines_of};
 use raftbank_client::{Culprit, Hold, HoldChange, RefundablePart, Returned, Shown, request_id, when};
-use raftbank_ledger::{Day, LineKind, Money, Pending, PendingStatus, RequestId};
+use raftbank_ledger::{Day, HoldPart, LineKind, Money, Pending, PendingStatus, RequestId};
 
 use crate::context::Context;
 use crate::failure::Failure;
@@ -37,7 +37,7 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let resolved = context.node.resolved(&shown.found).await?;
     let mut lines = resolved.lines();
     retain_lines_of(&args.id, &resolved.entry.request.id, &mut lines);
-    let summary = Summary::of(&resolved.entry, &lines, &since, calendar.today());
+    let summary = Summary::of(&resolved.entry, &lines, &since, calendar.today(), |_| true);
     let mut body = RequestBody::with_payment(&shown, &summary, &calendar);
     // The payment contains a list, which would become the rows of the CSV file.
     if context.out.format == Format::Csv {
@@ -131,6 +131,11 @@ fn hold_lines(hold: &Hold, request_id: &RequestId) -> Vec<String> {
         lines.push(format!("hold     {id}  {from} -> {to}  {amount}{memo}"));
     }
     lines.push(format!("status   {}", status(hold)));
+    for HoldPart { account, amount: held, posted } in from.several() {
+        let held = if hold.pending.is_open() { *held } else { 0 };
+        let [held, captured] = [held, *posted].map(|units| amount.asset.show(units.into()));
+        lines.push(format!("source   {account}  {held} held, {captured} captured"));
+    }
     if hold.has_more_changes {
         lines.push("         (earlier captures and adjustments omitted)".to_owned());
     }

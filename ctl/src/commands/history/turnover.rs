@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use raftbank_api::{TURNOVER_ROWS_MAX, TurnoverGroup};
 use raftbank_client::bodies::{TurnoverBody, TurnoverRowBody};
-use raftbank_client::words::counted;
+use raftbank_client::words::{counted, listed};
 use raftbank_client::{NodeClient, TurnoverReport, TurnoverRow, account, count_accounts, prefix};
 use raftbank_ledger::{Asset, Balance};
 
@@ -25,6 +25,7 @@ in. Rows whose figures are all zero are left out.
 Examples:
   bankctl turnover sales: --from 2026-11-01 --to 2026-11-30
   bankctl turnover --account shop --group month
+  bankctl turnover sales --exclude retained    # without the closing entries
   bankctl -o csv turnover --account customer:ada --group counterpart")]
 pub struct TurnoverArgs {
     /// Selects the accounts: `sales` covers `sales:eu`, `sales*` also `salestax`, and '*' all accounts.
@@ -33,6 +34,9 @@ pub struct TurnoverArgs {
     /// Exactly this account, in place of a prefix.
     #[arg(long, value_name = "NAME", allow_hyphen_values = true, conflicts_with = "prefix")]
     account: Option<String>,
+    /// Leave out the movements to and from this account, such as closing entries. Repeat the flag for several.
+    #[arg(long, value_name = "ACCOUNT", allow_hyphen_values = true)]
+    exclude: Vec<String>,
     /// The first day, such as 2026-11-01. Default: the start of the ledger.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = day)]
     from: Option<Moment>,
@@ -60,6 +64,11 @@ pub async fn run(context: &mut Context, args: TurnoverArgs) -> Result<(), Failur
         // An account that does not exist is an error, and not an empty report.
         context.node.account_details(only, true).await?;
         report.patterns = vec![only.to_string()];
+    }
+    for name in &args.exclude {
+        let excluded = account(name)?;
+        context.node.account_details(&excluded, true).await?;
+        report.excluded.push(excluded);
     }
     let mut output = ReportOutput::new(context.out, "rows");
     let result = write(&mut output, context.out.format, &context.node, &report, args.account).await;
@@ -89,7 +98,9 @@ async fn write(
                 Some(account) => format!("account {account}"),
                 None => format!("{} ({})", report.prefix.patterns().join(" and "), counted(count, "account")),
             };
-            output.text += &format!("{whose}, by value date, from {from} through {}:\n", report.to);
+            let names: Vec<_> = report.excluded.iter().map(ToString::to_string).collect();
+            let without = if names.is_empty() { String::new() } else { format!(", leaving out {}", listed(&names)) };
+            output.text += &format!("{whose}, by value date, from {from} through {}{without}:\n", report.to);
         }
         Format::Csv => report.write_csv_header(&mut output.text),
         Format::Json | Format::Jsonl => output.begin_list(&frame, "rows"),

@@ -6,14 +6,14 @@ use raftbank_client::journal::csv::{cells, write_rows};
 use raftbank_client::text::write_row;
 use raftbank_client::words::counted;
 use raftbank_client::{Held, account, when};
-use raftbank_ledger::{Account, Pending};
-use serde_json::json;
+use raftbank_ledger::{Account, HoldPart, Pending};
+use serde_json::{Value, json};
 
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::moment::LocalArg;
 use crate::output::report::ReportOutput;
-use crate::output::{Format, csv, note, table, to_object};
+use crate::output::{Format, csv, describe, note, table, to_object};
 
 /// The row limit of the table; the other formats list all holds.
 const SHOWN_MAX: usize = 1_000;
@@ -54,12 +54,14 @@ async fn write_all(report: &mut ReportOutput, context: &Context, account: Option
         Format::Jsonl | Format::Table => {}
     }
     loop {
-        for hold in page.rows.drain(..).map(|(id, pending)| HoldBody::new(&id, &pending)) {
+        for (id, pending) in page.rows.drain(..) {
+            let hold = HoldBody::new(&id, &pending);
             match format {
                 Format::Json => report.item(hold),
                 Format::Csv => {
-                    let row = Vec::from_iter(to_object(hold).as_object().map(|row| cells(row, csv::audience())));
-                    write_rows(&mut report.text, &COLUMNS, &row);
+                    let rows: Vec<_> = by_payer(&hold, &pending).into_iter().map(to_object).collect();
+                    let rows = rows.iter().filter_map(Value::as_object).map(|row| cells(row, csv::audience()));
+                    write_rows(&mut report.text, &COLUMNS, &rows.collect::<Vec<_>>());
                 }
                 Format::Jsonl | Format::Table => {
                     let mut object = to_object(hold);
@@ -79,6 +81,15 @@ async fn write_all(report: &mut ReportOutput, context: &Context, account: Option
     Ok(())
 }
 
+/// A row for each account that a hold reserves from, so that a spreadsheet can add up the amounts by payer.
+fn by_payer(hold: &HoldBody, pending: &Pending) -> Vec<HoldBody> {
+    let row = |part: HoldPart| {
+        let amount = pending.amount.with_units(part.amount)?.number();
+        Some(HoldBody { from: part.account.to_string(), amount, sources: None, ..hold.clone() })
+    };
+    pending.parts().filter_map(row).collect()
+}
+
 async fn print_table(context: &Context, account: Option<&Account>) -> Result<(), Failure> {
     let mut rows = Vec::new();
     let mut after = None;
@@ -96,6 +107,7 @@ async fn print_table(context: &Context, account: Option<&Account>) -> Result<(),
         let Pending { from, to, amount, expires_ms, status, not_by, posted, .. } = pending;
         let notes = [
             Some(status.code().to_owned()),
+            from.are_several().then(|| describe::held_parts(pending)),
             (*posted > 0).then(|| format!("{} captured so far", amount.asset.tell((*posted).into()))),
             not_by.as_ref().map(|author| format!("needs approval by someone other than {author}")),
         ];

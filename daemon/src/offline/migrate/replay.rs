@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
-    Block, EXPIRED_PER_BLOCK, GENESIS_KEY, Hash, Header, Operation, Outcome, Pending, PendingStatus, RequestId, Smt,
-    State, account_key, pending_key, value_key,
+    Block, EXPIRED_PER_BLOCK, GENESIS_KEY, Hash, Header, Operation, Outcome, Payers, Pending, PendingStatus, RequestId,
+    Smt, State, account_key, pending_key, value_key,
 };
 use raftbank_proofs::format3;
 use raftbank_service::Failure;
@@ -77,7 +77,7 @@ fn old_state_root(state: &State, survey: &ChainSummary, renames: &Renames, mut t
     let balances = state.accounts().map(|(name, state)| (account(name), state.balance.to_be_bytes()));
     leaves.extend(balances.map(|(name, balance)| (account_key(&name), Hash::of(&[&balance]))));
     leaves.extend(state.pendings().open().map(|(name, hold)| {
-        let hold = Pending { from: account(&hold.from), to: account(&hold.to), ..hold.clone() };
+        let hold = Pending { from: Payers::One(account(hold.from.first())), to: account(&hold.to), ..hold.clone() };
         (pending_key(&id(name)), format3::hold_leaf(&hold))
     }));
     tree.set(leaves);

@@ -153,7 +153,7 @@ async fn block(
         @if !expired.is_empty() { section.card {
             h2 { "Holds that this block has expired" }
             @for (id, hold) in expired.iter().take(ROWS_MAX) { div.flow {
-                span { (request(id.as_str())) ": " (activity::parties(&visitor, &hold.from, &hold.to)) }
+                span { (request(id.as_str())) ": " (activity::hold_parties(&visitor, hold)) }
                 span.number { (money(hold.amount)) " released" }
             } }
             @if expired.len() > ROWS_MAX { p.faint { "These are the first " (ROWS_MAX) "." } }

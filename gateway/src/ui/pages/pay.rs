@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use raftbank_client::bodies::NewStep;
+use raftbank_client::bodies::{NewStep, Sources};
 use raftbank_client::ledger::RequestId;
 use raftbank_client::{Form, account};
 
@@ -64,20 +64,30 @@ impl Action for Transfer {
                 }
             }
             (input.date_field(visitor))
-            div.for-holds { (input.field("days", "Hold expiry (days)", Kind::Number).or(&7)) }
+            div.for-holds {
+                (input.field("days", "Hold expiry (days)", Kind::Number).or(&7))
+                p.faint { "To reserve from several accounts in order, separate them by commas under From." }
+            }
             button.main { "Review" }
         };
         Some(input.form(&[], &fields))
     }
 
     async fn write<'a>(&self, visitor: &'a Visitor, id: RequestId, input: &Input) -> Result<Write<'a>, Mistake> {
-        let from = account(input.get("from")).in_field("from")?.to_string();
+        let from = if is_hold(input) {
+            Sources::typed(input.get("from"))
+        } else {
+            Sources(vec![input.get("from").to_owned()])
+        };
+        for name in &from.0 {
+            account(name).in_field("from")?;
+        }
         let to = account(input.get("to")).in_field("to")?.to_string();
         let date = input.date()?;
         let memo = input.get("memo").to_owned();
         let amount = input.amount("amount").ok_or_else(|| Mistake::new("amount", "enter an amount"))?;
         let step = match input.get("how") {
-            "" | "now" => NewStep::transfer(from, to, amount, None, memo),
+            "" | "now" => NewStep::transfer(input.get("from"), to, amount, None, memo),
             _ if !is_hold(input) => return Err(Mistake::new("how", "choose a type")),
             _ if date.is_some() => {
                 let why = "a hold has no value date: its money counts from the day that it is captured";

@@ -245,7 +245,7 @@ async fn fold_captured_holds(visitor: &Visitor, rows: &mut Vec<Row>, queries: &[
         if is_captured_hold(&row) {
             let client = visitor.caller.client();
             let mut capture = client.resolved(&client.look_up_entry(&row.summary.ended_by[0]).await?).await?;
-            rights.redact_control(&mut capture.entry.request);
+            rights.redact_row(&mut capture);
             if queries.iter().any(|query| Matcher::new(query).restricted(&sees).matches_row(&capture)) {
                 continue;
             }

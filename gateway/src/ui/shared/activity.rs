@@ -3,9 +3,9 @@
 use maud::{Markup, html};
 use raftbank_client::Moved;
 use raftbank_client::bodies::EntryBody;
-use raftbank_client::ledger::{Account, Entry, LineKind, Operation, Outcome, Step, Verb};
+use raftbank_client::ledger::{Account, Entry, LineKind, Operation, Outcome, Pending, Step, Verb};
 
-use super::amounts::money;
+use super::amounts::{money, number};
 use super::layout::{account, accounts_under, badge, count, forced, note, request, text, time};
 use super::payment_summary::decline_reason;
 use super::session::Visitor;
@@ -89,6 +89,18 @@ pub fn subject(visitor: &Visitor, entry: &Entry) -> Markup {
 /// An account that stands in for a hidden payee is named once.
 pub fn parties(visitor: &Visitor, from: &Account, to: &Account) -> Markup {
     html! { (account(visitor, from)) @if to != from { " → " (account(visitor, to)) } }
+}
+
+/// The payers and the payee of a hold. Each of several payers comes with what it has on hold.
+pub fn hold_parties(visitor: &Visitor, hold: &Pending) -> Markup {
+    html! {
+        @for (at, part) in hold.parts().enumerate() {
+            @if at > 0 { ", " }
+            (account(visitor, &part.account))
+            @if hold.from.are_several() { " (" (number(hold.amount.asset, part.amount.into())) ")" }
+        }
+        " → " (account(visitor, &hold.to))
+    }
 }
 
 /// The first few lines of a request, or else its subject.

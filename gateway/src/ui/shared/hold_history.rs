@@ -90,12 +90,21 @@ impl<'a> HoldHistory<'a> {
             let original = Original::of(&row.entry.request);
             let mut parts = original.refundable(None);
             parts.retain(|(_, part)| part.hold() == Some(self.id));
-            let balances = refund_balances(Some(&original), &parts, |_| Some(self.hold), |id| totals.get(id));
-            balances.values().map(|part| Balance::from(part.left)).sum()
+            let balances =
+                refund_balances(Some(&original), &parts, |id| self.payment.holds.get(id), |id| totals.get(id));
+            let lines = row.lines();
+            let left = |line: &EntryLine<'_>| balances.get(&u8::try_from(line.step).ok()?)?.of_payer(&line.from);
+            lines
+                .iter()
+                .filter(|line| self.is_captured_by(line))
+                .filter_map(left)
+                .map(|(_, left)| Balance::from(left))
+                .sum()
         };
         let asset = self.hold.amount.asset;
         let rights = &visitor.caller.token.rights;
-        let has_buttons = has_buttons && rights.may_refund(&self.hold.from, &self.hold.to);
+        let whole = self.payment.holds.get(self.id).unwrap_or(self.hold);
+        let has_buttons = has_buttons && whole.from.iter().all(|payer| rights.may_refund(payer, &whole.to));
         html! {
             div.table { table.captures {
                 thead { tr { th { "Capture" } th.number { "Amount" } @if has_buttons { td {} } } }
@@ -139,7 +148,9 @@ impl<'a> HoldHistory<'a> {
     }
 
     fn is_captured_by(&self, line: &EntryLine<'_>) -> bool {
-        line.moved && line.kind.captures() && line.hold == Some(self.id)
+        // The hold lists only the payers that the visitor may see.
+        let is_shown = || self.hold.from.iter().any(|payer| *payer == *line.from);
+        line.moved && line.kind.captures() && line.hold == Some(self.id) && is_shown()
     }
 
     fn captured_by(&self, row: &Moved) -> Balance {
@@ -164,6 +175,7 @@ impl<'a> HoldHistory<'a> {
                 && !lines.iter().any(|other| other.ended_hold() == line.hold)
         };
         let next = lines[end..].iter().chain(&lines[..end]).find(is_successor)?;
-        Some((next.hold?.clone(), next.amount.into()))
+        let parts = lines.iter().filter(|line| line.step == next.step);
+        Some((next.hold?.clone(), parts.map(|line| Balance::from(line.amount)).sum()))
     }
 }

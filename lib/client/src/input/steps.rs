@@ -50,8 +50,9 @@ pub enum NewStep {
     Hold {
         /// The hold's own id, by which it is posted or voided. No request may have it.
         id: String,
-        /// The account to debit.
-        from: String,
+        /// The account to debit, or several in order, as in a draw. Several need feature level 6.
+        #[cfg_attr(feature = "openapi", schema(schema_with = Sources::name_or_list))]
+        from: Sources,
         /// The account to credit.
         to: String,
         /// The amount to reserve.
@@ -206,9 +207,16 @@ impl<'de> Deserialize<'de> for StepChoice {
     }
 }
 
-/// The sources of a draw, as they were written: one account, or a list.
+/// The sources of a draw or a hold, as they were written: one account, or a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sources(pub Vec<String>);
+
+impl Sources {
+    /// Reads names that a person has separated by commas.
+    pub fn typed(names: &str) -> Self {
+        Self(names.split(',').map(|name| name.trim().to_owned()).collect())
+    }
+}
 
 impl NewStep {
     /// A transfer that is not forced.
@@ -248,11 +256,23 @@ impl<'de> Deserialize<'de> for Sources {
 #[cfg(feature = "openapi")]
 mod schemas {
     use raftbank_ledger::SOURCES_MAX;
-    use utoipa::openapi::schema::ArrayBuilder;
+    use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Type};
     use utoipa::openapi::{RefOr, Schema};
     use utoipa::{PartialSchema, ToSchema};
 
     use super::Sources;
+
+    impl Sources {
+        /// The schema of a field that usually has one name. Generators of Go and Java cannot express the union.
+        pub fn name_or_list() -> Schema {
+            let description = format!(
+                "The account to debit. A list of up to {SOURCES_MAX} is accepted too: each gives what it has available, \
+                 in order, and only the last may use its overdraft. That needs feature level 6."
+            );
+            let name = ObjectBuilder::new().schema_type(Type::String).pattern(Some("^[A-Za-z0-9._:-]{1,64}$"));
+            name.description(Some(description)).into()
+        }
+    }
 
     impl ToSchema for Sources {}
 

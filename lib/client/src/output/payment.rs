@@ -59,7 +59,7 @@ pub fn retain_lines_of(id: &str, request: &RequestId, lines: &mut Vec<EntryLine<
 }
 
 /// Sentences on what the amounts of these lines stand for, if their request was declined. The ledger then records neither
-/// how much was left of a hold or payment, nor how a refund would have been divided.
+/// how much was left of a hold or payment, nor how it would have been divided.
 pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static str> {
     let steps = entry.request.steps();
     let is_unstated = |line: &&EntryLine<'_>| match steps.get(line.step) {
@@ -79,9 +79,8 @@ pub fn amount_caveats(entry: &Entry, lines: &[EntryLine<'_>]) -> Vec<&'static st
         }
         _ => "This request asked for whatever was still held, and is shown with the hold's original amount.",
     });
-    let is_undivided = lines.iter().any(|line| entry.is_undivided_refund(line));
-    let undivided =
-        is_undivided.then_some("The payment was drawn from several accounts; the amount is for all of them.");
+    let is_undivided = lines.iter().any(|line| line.is_undivided);
+    let undivided = is_undivided.then_some("The payment comes from several accounts; the amount is for all of them.");
     unstated.into_iter().chain(undivided).collect()
 }
 

@@ -1,7 +1,7 @@
 //! The details of one hold: its state, and the requests that captured or adjusted it.
 
 use raftbank_api::{ApiError, HoldDetails};
-use raftbank_ledger::{Amount, EntryLine, LineKind, Money, Pending, PendingStatus, RequestId, Step};
+use raftbank_ledger::{Account, EntryLine, LineKind, Money, Pending, PendingStatus, RequestId, Step};
 use raftbank_query::HOLD_CHANGES_MAX;
 
 use crate::transport::unexpected;
@@ -33,6 +33,8 @@ pub struct HoldChange {
     pub kind: LineKind,
     /// The amount that was captured, or that was held after the adjustment.
     pub amount: Money,
+    /// The part of that amount that belongs to each payer who has one.
+    pub shares: Vec<(Account, Money)>,
     /// The deadline that an adjustment set, in Unix milliseconds.
     pub expires_ms: Option<u64>,
     /// The height of its block.
@@ -56,20 +58,40 @@ impl Hold {
         changes.drain(..left_out);
         Ok(Some(Self { id, pending, memo, ended, changes, has_more_changes: left_out > 0 }))
     }
+
+    /// The hold with only the money that is in the statements of these accounts, as in [`Pending::visible_to`].
+    pub fn visible_to(mut self, sees: impl Fn(&Account) -> bool) -> Option<Self> {
+        self.pending = self.pending.visible_to(&sees)?;
+        self.ended = self.ended.filter(|_| self.pending.ended_by.is_some());
+        if !sees(&self.pending.to) {
+            self.changes.retain_mut(|change| {
+                change.shares.retain(|(payer, _)| sees(payer));
+                sum(&change.shares).map(|amount| change.amount = amount).is_some()
+            });
+        }
+        Some(self)
+    }
+}
+
+fn sum(shares: &[(Account, Money)]) -> Option<Money> {
+    shares.first()?.1.with_units(shares.iter().map(|(_, share)| share.amount.get()).sum())
 }
 
 fn changes_in(Moved { entry, height, time_ms, .. }: &Moved, hold: &RequestId) -> Vec<HoldChange> {
-    let is_change =
-        |line: &EntryLine<'_>| line.hold == Some(hold) && (line.kind.captures() || line.kind == LineKind::Adjust);
-    let change = |EntryLine { step, kind, amount, .. }: EntryLine<'_>| {
+    let mut lines = entry.lines(&[]);
+    lines.retain(|line| line.hold == Some(hold) && (line.kind.captures() || line.kind == LineKind::Adjust));
+    let change = |of_step: &[EntryLine<'_>]| {
+        let EntryLine { step, kind, .. } = of_step[0];
         let timeout_ms = match entry.request.transaction().and_then(|transaction| transaction.steps.get(step)) {
             Some(Step::Adjust { timeout_ms, .. }) => *timeout_ms,
             _ => None,
         };
         let expires_ms = timeout_ms.map(|timeout_ms| time_ms.saturating_add(timeout_ms));
-        HoldChange { id: entry.request.id.clone(), kind, amount, expires_ms, height: *height, time_ms: *time_ms }
+        let shares: Vec<_> = of_step.iter().map(|line| (Account::clone(&line.from), line.amount)).collect();
+        let id = entry.request.id.clone();
+        Some(HoldChange { id, kind, amount: sum(&shares)?, shares, expires_ms, height: *height, time_ms: *time_ms })
     };
-    entry.lines(&[]).into_iter().filter(is_change).map(change).collect()
+    lines.chunk_by(|one, next| one.step == next.step).filter_map(change).collect()
 }
 
 fn final_capture(hold: &Pending, (height, time_ms): (u64, u64)) -> Option<HoldChange> {
@@ -77,6 +99,7 @@ fn final_capture(hold: &Pending, (height, time_ms): (u64, u64)) -> Option<HoldCh
         return None;
     }
     let id = hold.ended_by.clone()?;
-    let amount = Money { amount: Amount::new(hold.posted.saturating_sub(hold.partial)).ok()?, ..hold.amount };
-    Some(HoldChange { id, kind: LineKind::Capture, amount, expires_ms: None, height, time_ms })
+    let share = |(payer, units): (&Account, u64)| Some((payer.clone(), hold.amount.with_units(units)?));
+    let shares: Vec<_> = hold.from.iter().zip(hold.final_shares()).filter_map(share).collect();
+    Some(HoldChange { id, kind: LineKind::Capture, amount: sum(&shares)?, shares, expires_ms: None, height, time_ms })
 }

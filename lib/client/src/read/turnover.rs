@@ -4,7 +4,7 @@ use raftbank_api::{
     AccountQuery, ApiError, Consistency, Listing, NodeReply, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
     TurnoverSums, When, codes,
 };
-use raftbank_ledger::{Asset, Balance, Day};
+use raftbank_ledger::{Account, Asset, Balance, Day};
 use raftbank_query::wire;
 
 use crate::input::names::usage_error;
@@ -19,6 +19,8 @@ pub struct TurnoverReport {
     pub prefix: ReportPrefix,
     /// Unless it is empty, the accounts must also match one of these: a name, or a prefix and `*`.
     pub patterns: Vec<String>,
+    /// The movements to and from these accounts are left out. Opening balances still include them.
+    pub excluded: Vec<Account>,
     /// The first value date; `None` for the start of the ledger.
     pub from: Option<Day>,
     /// The last value date.
@@ -39,7 +41,7 @@ impl TurnoverReport {
         };
         let from = span.from.map(day).transpose()?;
         let to = span.to.map(day).transpose()?.unwrap_or(calendar.today().max(from.unwrap_or(calendar.today())));
-        Ok(Self { prefix, patterns: Vec::new(), from, to, group })
+        Ok(Self { prefix, patterns: Vec::new(), excluded: Vec::new(), from, to, group })
     }
 }
 
@@ -94,6 +96,7 @@ impl NodeClient {
     ) -> Result<TurnoverPage, ApiError> {
         let mut query = TurnoverQuery { prefix: report.prefix.to_string(), ..TurnoverQuery::default() };
         query.patterns.clone_from(&report.patterns);
+        query.excluded = report.excluded.iter().map(Account::to_string).collect();
         query.from = report.from.map(Day::number);
         query.to = report.to.number();
         query.group = report.group;

@@ -112,11 +112,14 @@ impl Builder<'_> {
                 let leg = self.leg(from, to, amount, asset.as_deref(), memo)?;
                 if *force { Step::ForcedTransfer(leg) } else { Step::Transfer(leg) }
             }
-            NewStep::Hold { id, from, to, amount, asset, expires_in, memo, four_eyes } => {
+            NewStep::Hold { id, from: Sources(from), to, amount, asset, expires_in, memo, four_eyes } => {
                 let id = request_id(id)?;
-                let leg = self.leg(from, to, amount, asset.as_deref(), memo)?;
-                self.place_hold(&id, &leg);
-                Step::Hold { id, leg, timeout_ms: millis(*expires_in), four_eyes: *four_eyes }
+                let from = sources("hold", from)?;
+                let to = account(to)?;
+                let amount = self.amount_between(&from, &to, amount, asset.as_deref())?;
+                self.place_hold(&id, &from, &to, amount);
+                let timeout_ms = millis(*expires_in);
+                Step::Hold { id, from, to, amount, memo: memo.clone(), timeout_ms, four_eyes: *four_eyes }
             }
             NewStep::Post { hold, amount, asset, memo, is_final } => {
                 let amount = self.stated(amount.as_ref());
@@ -183,7 +186,9 @@ impl Builder<'_> {
             return Err(usage_error("bad_amount", "a partial capture (\"final\": false) needs an amount"));
         }
         let hold = request_id(hold)?;
-        match self.amount_of_hold(&hold, amount, stated)? {
+        let amount = self.amount_of_hold(&hold, amount, stated)?;
+        self.choose_form_for(&hold)?;
+        match amount {
             Some(amount) if !is_final => Ok(Step::PartialPost { hold, amount, memo: memo.to_owned() }),
             amount => Ok(Step::Post { hold, amount, memo: memo.to_owned() }),
         }
@@ -195,6 +200,7 @@ impl Builder<'_> {
             let asset = self.asset_of_hold(&hold)?;
             self.note_asset(asset, None);
         }
+        self.choose_form_for(&hold)?;
         Ok(Step::Void { hold })
     }
 
@@ -228,11 +234,7 @@ impl Builder<'_> {
         stated: Option<&str>,
         memo: &str,
     ) -> Result<Step, ApiError> {
-        if !(1..=SOURCES_MAX).contains(&from.len()) {
-            let message = format!("a draw has {} sources; 1 to {SOURCES_MAX} are allowed", from.len());
-            return Err(usage_error("bad_argument", message));
-        }
-        let from = from.iter().map(|name| account(name)).collect::<Result<Vec<_>, _>>()?;
+        let from = sources("draw", from)?;
         let to = account(to)?;
         let amount = match (amount, stated) {
             (None, None) => None,
@@ -267,7 +269,19 @@ impl Builder<'_> {
         let from = account(from)?;
         let to = account(to)?;
         let [first, other] = if self.draft.form == Form::Deposit { [&to, &from] } else { [&from, &to] };
-        let asset = match self.asset_of(slice::from_ref(first), other) {
+        let amount = self.amount_between(slice::from_ref(first), other, amount, stated)?;
+        Ok(Leg { from, to, amount, memo: memo.to_owned() })
+    }
+
+    /// Reads an amount in the asset of these accounts.
+    fn amount_between(
+        &mut self,
+        from: &[Account],
+        to: &Account,
+        amount: &Amount,
+        stated: Option<&str>,
+    ) -> Result<Money, ApiError> {
+        let asset = match self.asset_of(from, to) {
             Ok(asset) => asset,
             Err(error) => {
                 // A malformed amount is reported before an unknown account.
@@ -277,7 +291,7 @@ impl Builder<'_> {
         };
         let amount = self.money(amount, asset)?;
         self.note_asset(asset, stated);
-        Ok(Leg { from, to, amount, memo: memo.to_owned() })
+        Ok(amount)
     }
 
     /// Reads an amount, and compares its asset with the `stated` one.
@@ -369,12 +383,30 @@ impl Builder<'_> {
     }
 
     /// Makes a new hold known to the later steps.
-    fn place_hold(&mut self, id: &RequestId, leg: &Leg) {
+    fn place_hold(&mut self, id: &RequestId, from: &[Account], to: &Account, amount: Money) {
         if let Entry::Vacant(vacant) = self.built.holds.entry(id.clone()) {
-            // Only the ledger can tell when the hold expires.
-            vacant.insert(Pending::new(leg.from.clone(), leg.to.clone(), leg.amount, 0));
-            self.placed.insert(id.clone(), leg.amount.asset);
+            vacant.insert(Pending::requested(from, to, amount));
+            self.placed.insert(id.clone(), amount.asset);
         }
+    }
+
+    /// Only a transaction can end a hold on several accounts. A retry keeps the form of its first attempt, which may
+    /// have been refused before the hold was placed.
+    fn choose_form_for(&mut self, hold: &RequestId) -> Result<(), ApiError> {
+        if self.draft.form != Form::Single {
+            return Ok(());
+        }
+        let is_ordinary = self.facts.holds.get(hold).map(|hold| !hold.from.are_several());
+        // Only such a draft is sent for a hold that does not exist.
+        if !self.draft.needs_holds && is_ordinary != Some(true) {
+            self.facts.require(Freshness::Current)?;
+        }
+        let first = self.draft.id.and_then(|id| self.facts.entries.get(id));
+        let was_single = first.is_some_and(|first| first.entry.request.transaction().is_none());
+        if is_ordinary == Some(false) && !was_single {
+            self.built.form = Form::Transaction;
+        }
+        Ok(())
     }
 
     /// Reads an amount in the asset of a hold.
@@ -445,6 +477,15 @@ impl Builder<'_> {
         };
         Err(usage_error("bad_amount", why).caused_by(ErrorCause::StepNeeded))
     }
+}
+
+/// The accounts that a draw or a hold takes from.
+fn sources(verb: &str, names: &[String]) -> Result<Vec<Account>, ApiError> {
+    if !(1..=SOURCES_MAX).contains(&names.len()) {
+        let message = format!("a {verb} has {} sources; 1 to {SOURCES_MAX} are allowed", names.len());
+        return Err(usage_error("bad_argument", message));
+    }
+    names.iter().map(|name| account(name)).collect()
 }
 
 /// A timeout that overflows is refused as too long, like any other.

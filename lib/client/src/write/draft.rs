@@ -87,7 +87,7 @@ impl<'a> Draft<'a> {
             match step {
                 NewStep::Transfer { from, to, .. } => query.accounts.extend([from.clone(), to.clone()]),
                 NewStep::Hold { id, from, to, .. } => {
-                    query.accounts.extend([from.clone(), to.clone()]);
+                    query.accounts.extend(from.0.iter().take(SOURCES_MAX).chain([to]).cloned());
                     placed.insert(id);
                 }
                 NewStep::Draw { from, to, .. } | NewStep::Sweep { from, to, .. } => {

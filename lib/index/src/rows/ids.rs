@@ -27,7 +27,7 @@ impl Writer {
             let position = Position::new(block.header.height, index);
             self.push(memtable, entry.id, position);
             if let Some((_, entry)) = decoded.next_if(|(at, _)| *at == index) {
-                for id in entry.hold_ids() {
+                for id in entry.other_ids() {
                     self.push(memtable, id.as_str().as_bytes(), position);
                 }
             }

@@ -8,7 +8,8 @@ mod writers;
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
-    Account, Changes, Day, Entry, MemberChange, Operation, Outcome, Outline, PendingStatus, Refusal, Replay, Verb,
+    Account, Changes, Day, Entry, MemberChange, Operation, Outcome, Outline, PendingStatus, Refusal, Replay,
+    SOURCES_LEVEL, Verb,
 };
 use raftbank_query::{Mention, Position, lineless_steps, opened_accounts};
 
@@ -61,6 +62,8 @@ impl OpenRows {
     fn write_postings(&mut self, memtable: &mut Memtable, block: &Outline<'_>, changes: &Changes, replay: &Replay) {
         let height = block.header.height;
         let day = Day::of(block.header.time_ms);
+        // The rows of older blocks must stay as they are, or an upgrade would rebuild the index.
+        let lists_declines = replay.state().level() >= SOURCES_LEVEL;
         let lines = changes.lines();
         let mut scratch = Vec::new();
         let mut next = 0;
@@ -71,7 +74,7 @@ impl OpenRows {
             }
             let position = Position::new(height, index);
             let date = entry.date.filter(|date| *date != day);
-            if let Some(date) = date.filter(|_| entry.outcome == Outcome::Committed) {
+            if let Some(date) = date.filter(|_| lists_declines || entry.outcome == Outcome::Committed) {
                 self.dates.push(memtable, None, date, &Mention::bare(position, day));
             }
             let own = &lines[next..][..lines[next..].iter().take_while(|line| line.entry == index).count()];

@@ -101,14 +101,9 @@ impl Lookups<'_> {
         let balances = parts.iter().filter_map(balance).collect::<Vec<_>>();
         let mut shares = Vec::new();
         for balance in &balances {
-            let owed = BTreeMap::from_iter(balance.split(balance.left));
-            let left = |payer| owed.get(payer).map_or(0, |left| left.amount.get());
-            shares.extend(balance.paid.iter().map(|(from, paid)| PaidPart {
-                from,
-                to: &balance.payee,
-                paid: *paid,
-                left: left(from),
-            }));
+            for ((from, paid), left) in balance.paid.iter().zip(balance.owed()) {
+                shares.push(PaidPart { from, to: &balance.payee, paid: *paid, left });
+            }
         }
         let tags = Tags::REFUNDED | Tags::REFUNDED_IN_FULL.when(are_funders_repaid(&shares));
         Ok(tags.when(shares.iter().any(|share| share.left < share.paid)))

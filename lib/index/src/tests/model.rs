@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_api::{MovementRow, SearchQuery, When};
 use raftbank_ledger::{
     Account, Amount, Archived, Balance, Block, Day, Entry, Metadata, Operation, Outcome, Pending, RelatedHold,
-    RequestId, State, Step, accounts_named, postings,
+    RequestId, SOURCES_LEVEL, State, Step, accounts_named, postings,
 };
 use raftbank_query::Moved;
 
@@ -75,6 +75,13 @@ impl<'a> Model<'a> {
                     })
                     .collect::<Vec<_>>();
                 let mut ended = None;
+                for id in entry.hold_ids() {
+                    let placed = RelatedHold::placed_by(entry, id, time_ms).unwrap();
+                    if placed.pending.from.are_several() {
+                        still_held.insert(id.clone(), placed.pending.amount.amount.get());
+                        holds.insert(id.clone(), (placed.pending, placed.memo));
+                    }
+                }
                 for (id, operation) in [(request.id.clone(), Some(request.operation.clone()))].into_iter().chain(steps)
                 {
                     match operation {
@@ -147,8 +154,15 @@ impl<'a> Model<'a> {
         if request.operation.moves_money() && *outcome == Outcome::Committed {
             request.date.unwrap_or(Day::of(moved.time_ms))
         } else {
-            self.block_day(moved)
+            self.unmoved_day(moved)
         }
+    }
+
+    /// The day of the lines that move no money.
+    pub fn unmoved_day(&self, moved: &Moved) -> Day {
+        let Entry { request, outcome } = &moved.entry;
+        let date = request.date.filter(|date| *date != Day::of(moved.time_ms) && outcome.code() != "period_closed");
+        date.unwrap_or(self.block_day(moved))
     }
 
     pub fn head(&self) -> u64 {
@@ -274,7 +288,10 @@ impl<'a> Model<'a> {
         let (first, last) = self.heights((query.from, query.to));
         let is_match = |booked: &&Booked| {
             let request = &booked.moved.entry.request;
-            let day = self.listed_day(&booked.moved).number();
+            let moved = &booked.moved;
+            let is_indexed = query.account.is_some() || self.states[moved.height as usize].level() >= SOURCES_LEVEL;
+            let is_dated = is_indexed || moved.entry.outcome == Outcome::Committed;
+            let day = if is_dated { self.listed_day(moved) } else { self.block_day(moved) }.number();
             (first..=last).contains(&booked.moved.height)
                 && !matches!(query.from, Some(When::Day(first)) if day < first)
                 && !matches!(query.to, Some(When::Day(last)) if day > last)

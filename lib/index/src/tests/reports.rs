@@ -147,7 +147,7 @@ fn capture_or_void_carries_its_hold_from_an_earlier_span() {
         let wanted = [("check-out", 20, "two nights"), ("cancel", 5, "one day"), ("too-late", 20, "two nights")];
         assert_eq!(found, wanted.map(|(id, amount, memo)| (id, money(amount), memo)));
         for (_, (pending, _)) in holds {
-            assert_eq!((pending.from, pending.to), (account("alice"), account("bob")));
+            assert_eq!((pending.from.first().clone(), pending.to), (account("alice"), account("bob")));
             assert_eq!(pending.expires_ms, TIMES[1] + 30 * DAY);
         }
     }

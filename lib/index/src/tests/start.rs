@@ -18,7 +18,7 @@ fn funded() -> IndexedChain {
 fn captures(name: &str) -> Request {
     let leg = Leg { from: account("alice"), to: account("a0"), amount: money(1), memo: String::new() };
     let steps = (0..64).map(|number| id(&format!("{name}-{number}"))).flat_map(|hold| {
-        let place = Step::Hold { id: hold.clone(), leg: leg.clone(), timeout_ms: DAY, four_eyes: false };
+        let place = Step::hold(hold.clone(), leg.clone(), DAY, false);
         [place, Step::Post { hold, amount: None, memo: String::new() }]
     });
     request(name, Operation::Transaction(Box::new(Transaction::new(steps.collect(), Vec::new()))))

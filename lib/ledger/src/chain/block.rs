@@ -156,15 +156,20 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The ids that the entry uses besides its own: those of the holds that a committed transaction creates.
+    /// The ids of the holds that a committed transaction creates. One of them may be its own.
     pub fn hold_ids(&self) -> impl Iterator<Item = &RequestId> {
         let transaction = self.request.transaction().filter(|_| self.outcome == Outcome::Committed);
         transaction.into_iter().flat_map(|transaction| transaction.hold_ids())
     }
 
+    /// The ids that the entry uses besides its own.
+    pub fn other_ids(&self) -> impl Iterator<Item = &RequestId> {
+        self.hold_ids().filter(|id| **id != self.request.id)
+    }
+
     /// All ids that resolve to this entry.
     pub fn ids(&self) -> impl Iterator<Item = &RequestId> {
-        std::iter::once(&self.request.id).chain(self.hold_ids())
+        std::iter::once(&self.request.id).chain(self.other_ids())
     }
 
     /// Canonical bytes, a leaf of the transaction tree: the length-prefixed request, then the outcome.

@@ -13,14 +13,14 @@ use super::violation::Violation;
 use crate::bytes::DecodeError;
 use crate::money::outcome::Outcome;
 use crate::money::request::{Metadata, Operation, Request};
-use crate::money::verb::{Verb, WALLET_LEVEL};
+use crate::money::verb::{SOURCES_LEVEL, Verb};
 use crate::names::RequestId;
 use crate::trees::blinding::LEVEL_BLINDED;
 
 /// The level of a chain that records none.
 pub const LEVEL_MIN: u32 = 1;
 /// The highest level that this build supports.
-pub const LEVEL_MAX: u32 = 5;
+pub const LEVEL_MAX: u32 = 6;
 /// Key of the value that holds the level, in decimal. Absent at level 1.
 pub const LEVEL_KEY: &[u8] = b"raftbank/level";
 
@@ -62,7 +62,7 @@ fn check_entries<'a>(
         return Err(Violation::Version { found: header.version, level });
     }
     // No request needs a higher level.
-    if level >= WALLET_LEVEL {
+    if level >= SOURCES_LEVEL {
         return Ok(());
     }
     match entries.find(|entry| entry.request.level() > level) {

@@ -203,6 +203,11 @@ pub struct Money {
 }
 
 impl Money {
+    /// So many minor units of the same asset. `None` for 0, or more than the largest amount.
+    pub fn with_units(self, units: u64) -> Option<Self> {
+        Some(Self { amount: Amount::new(units).ok()?, ..self })
+    }
+
     /// Parses the output of [`Money::number`].
     ///
     /// # Errors

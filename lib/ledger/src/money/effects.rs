@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::holds::Pending;
 use super::lines::{HoldRef, LineKind};
 use super::outcome::Outcome;
-use super::request::{Effect, Operation, Refundable};
+use super::request::{Effect, Operation, Refundable, Step};
 use crate::chain::block::Entry;
 use crate::names::RequestId;
 
 impl Operation {
-    /// Whether it draws, captures, adjusts, voids or refunds.
+    /// Whether it draws, captures, adjusts, voids or refunds, or places a hold on several accounts.
     pub fn has_effects(&self) -> bool {
         use LineKind::{Deposit, Hold, Open, Transfer, Withdrawal};
+        let is_divided = |step: &Step| matches!(step, Step::Hold { from, .. } if from.len() > 1);
         self.steps().any(|step| !matches!(step.kind, Transfer | Deposit | Withdrawal | Hold | Open))
+            || matches!(self, Self::Transaction(transaction) if transaction.steps.iter().any(is_divided))
     }
 
     /// The hold of a single capture or void, and the holds whose captures it refunds.

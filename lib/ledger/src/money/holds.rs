@@ -1,4 +1,4 @@
-//! Holds (pending transfers): funds that an account reserves until the hold is posted, voided or expires.
+//! Holds (pending transfers): funds that one or more accounts reserve until the hold is posted, voided or expires.
 //!
 //! Each hold has a leaf in the state tree until it finishes, or permanently below feature level 3. Held amounts and the
 //! expiry order are derived from the holds. All times are block times.
@@ -8,6 +8,7 @@ use std::ops::Bound;
 
 use super::amount::Balance;
 use super::asset::Money;
+use super::payers::Payers;
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::chain::violation::Violation;
 use crate::hash::Hash;
@@ -62,8 +63,8 @@ pub struct Pending {
     pub status: PendingStatus,
     /// The deadline in Unix milliseconds. The hold is expired in any block of this time or later.
     pub expires_ms: u64,
-    /// The payer.
-    pub from: Account,
+    /// The payers.
+    pub from: Payers,
     /// The payee.
     pub to: Account,
     /// The amount that is still reserved, or that was when the hold ended.
@@ -79,20 +80,25 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// Creates an open hold.
+    /// Creates an open hold on one account.
     pub fn new(from: Account, to: Account, amount: Money, expires_ms: u64) -> Self {
+        Self::of_payers(Payers::One(from), to, amount, expires_ms)
+    }
+
+    /// Creates an open hold. The parts of several payers must add up to `amount`.
+    pub fn of_payers(from: Payers, to: Account, amount: Money, expires_ms: u64) -> Self {
         let status = PendingStatus::Pending;
         Self { status, expires_ms, from, to, amount, posted: 0, partial: 0, ended_by: None, not_by: None }
     }
 
-    /// Canonical bytes, the value in the state tree: status, deadline, payer, payee, amount, posted amount, `ended_by`,
+    /// Canonical bytes, the value in the state tree: status, deadline, payers, payee, amount, posted amount, `ended_by`,
     /// `not_by`, and `partial` unless it is 0.
     pub fn encode(&self) -> Vec<u8> {
         let ended_by = self.ended_by.as_ref().map_or("", RequestId::as_str);
         let mut out = Vec::new();
         out.push(self.status.byte());
         out.extend_from_slice(&self.expires_ms.to_be_bytes());
-        put_text8(&mut out, self.from.as_str());
+        self.from.encode_into(&mut out);
         put_text8(&mut out, self.to.as_str());
         self.amount.encode_into(&mut out);
         out.extend_from_slice(&self.posted.to_be_bytes());
@@ -117,7 +123,7 @@ impl Pending {
                 .find(|known| known.byte() == status)
                 .ok_or_else(|| DecodeError::field("status", format!("unknown value {status}")))?,
             expires_ms: reader.u64("end")?,
-            from: read_name(&mut reader, "from", Account::parse)?,
+            from: Payers::read(&mut reader)?,
             to: read_name(&mut reader, "to", Account::parse)?,
             amount: Money::read(&mut reader)?,
             posted: reader.u64("posted")?,
@@ -131,6 +137,9 @@ impl Pending {
                 return Err(DecodeError::field("partial", "must be positive, and at most the posted amount"));
             }
         }
+        if pending.from.are_several() && !pending.is_sum_of_parts() {
+            return Err(DecodeError::field("sources", "their parts do not add up to the hold"));
+        }
         reader.end()?;
         Ok(pending)
     }
@@ -138,11 +147,6 @@ impl Pending {
     /// True while the funds are reserved.
     pub fn is_open(&self) -> bool {
         self.status == PendingStatus::Pending
-    }
-
-    /// The amount that it reserves now.
-    pub fn held(&self) -> Balance {
-        if self.is_open() { self.amount.into() } else { 0 }
     }
 }
 
@@ -194,8 +198,8 @@ impl Pendings {
         let mut all = Self::default();
         for (id, hold) in &rows {
             all.index(id, hold);
-            if hold.is_open() {
-                *all.held.entry(hold.from.clone()).or_default() += Balance::from(hold.amount);
+            for (payer, held) in hold.held_by_payer().filter(|(_, held)| *held > 0) {
+                *all.held.entry(payer.clone()).or_default() += held;
             }
         }
         Self { rows, ..all }
@@ -288,8 +292,10 @@ impl Pendings {
     pub(crate) fn check_changes(&self, changes: &HoldChanges) -> Result<(), Violation> {
         let mut expected: BTreeMap<&Account, Balance> = BTreeMap::new();
         for (id, hold) in &changes.rows {
-            let sum = expected.entry(&hold.from).or_insert_with(|| self.held(&hold.from));
-            *sum += hold.held() - self.rows.get(id).map_or(0, Pending::held);
+            let before = self.rows.get(id).into_iter().flat_map(Pending::held_by_payer);
+            for (payer, change) in hold.held_by_payer().chain(before.map(|(payer, held)| (payer, -held))) {
+                *expected.entry(payer).or_insert_with(|| self.held(payer)) += change;
+            }
         }
         for account in changes.held.keys().chain(expected.keys().copied()) {
             let held = changes.held.get(account).copied().unwrap_or_else(|| self.held(account));

@@ -13,6 +13,7 @@ pub mod lines;
 pub mod local_date;
 pub mod movement;
 pub mod outcome;
+pub mod payers;
 pub mod refunds;
 pub mod registry;
 pub mod remainder;

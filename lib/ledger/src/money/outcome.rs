@@ -98,10 +98,12 @@ pub enum Refusal {
     FourEyesHold,
     /// The amounts that the request leaves to the state exceed its limit.
     ExceedsLimit,
+    /// Its holds have so many payers that the effects do not fit into one entry.
+    TooManyEffects,
 }
 
 /// All refusals, in the order of their canonical bytes.
-const REFUSALS: [Refusal; 35] = [
+const REFUSALS: [Refusal; 36] = [
     Refusal::InsufficientFunds,
     Refusal::UnknownAccount,
     Refusal::AccountExists,
@@ -137,6 +139,7 @@ const REFUSALS: [Refusal; 35] = [
     Refusal::HoldIdTaken,
     Refusal::FourEyesHold,
     Refusal::ExceedsLimit,
+    Refusal::TooManyEffects,
 ];
 
 impl Refusal {
@@ -182,6 +185,7 @@ impl Refusal {
             Self::HoldIdTaken => 33,
             Self::FourEyesHold => 34,
             Self::ExceedsLimit => 35,
+            Self::TooManyEffects => 36,
         }
     }
 
@@ -223,6 +227,7 @@ impl Refusal {
             Self::HoldIdTaken => "hold_id_taken",
             Self::FourEyesHold => "four_eyes_hold",
             Self::ExceedsLimit => "exceeds_limit",
+            Self::TooManyEffects => "too_many_effects",
         }
     }
 }
@@ -269,6 +274,7 @@ impl fmt::Display for Refusal {
             Self::HoldIdTaken => "the hold's id is already in use",
             Self::FourEyesHold => "a four-eyes hold cannot be raised or extended; place a new one",
             Self::ExceedsLimit => "the amount has grown beyond the limit of the token",
+            Self::TooManyEffects => "its holds have too many accounts for one transaction; split the transaction",
         })
     }
 }

@@ -9,6 +9,8 @@ pub(crate) const HAS_METADATA: u8 = 0x80;
 pub(crate) const METADATA_LEVEL: u32 = 2;
 /// The feature level that introduces draws, adjustments, partial posts, forced steps, open steps and amount limits.
 pub const WALLET_LEVEL: u32 = 3;
+/// The feature level that introduces holds on several accounts.
+pub const SOURCES_LEVEL: u32 = 6;
 
 /// The privilege that a verb requires on a node's Unix socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -62,12 +62,7 @@ fn step(program: &mut Program<'_>) -> Step {
     let amount = |program: &mut Program<'_>| (program.byte() % 2 == 1).then(|| money(program));
     match program.byte() % 11 {
         0 => Step::Transfer(leg(program)),
-        1 => Step::Hold {
-            id: id(program),
-            leg: leg(program),
-            timeout_ms: 1 + 100 * u64::from(program.byte()),
-            four_eyes: program.byte() % 2 == 1,
-        },
+        1 => hold(program),
         2 => Step::Post { hold: id(program), amount: amount(program), memo: String::new() },
         3 => Step::Void { hold: id(program) },
         4 => draw(program),
@@ -87,6 +82,15 @@ fn step(program: &mut Program<'_>) -> Step {
             memo: String::new(),
         },
     }
+}
+
+fn hold(program: &mut Program<'_>) -> Step {
+    let id = id(program);
+    let Leg { from, to, amount, memo } = leg(program);
+    let timeout_ms = 1 + 100 * u64::from(program.byte());
+    let flags = program.byte();
+    let from = (flags & 2 != 0).then(|| account(program)).into_iter().chain([from]).collect();
+    Step::Hold { id, from, to, amount, memo, timeout_ms, four_eyes: flags & 1 != 0 }
 }
 
 fn draw(program: &mut Program<'_>) -> Step {

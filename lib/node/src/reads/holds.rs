@@ -31,7 +31,7 @@ impl Node {
                 return self.holds_page(rows, next);
             }
             next = Some((hold.expires_ms, id.as_str().to_owned()));
-            if account.as_ref().is_none_or(|account| [&hold.from, &hold.to].contains(&account)) {
+            if account.as_ref().is_none_or(|account| hold.parties().any(|party| party == account)) {
                 rows.push(row(id, hold));
             }
         }

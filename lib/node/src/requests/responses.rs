@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, WriteOutcome, WriteResult, Written};
-use raftbank_ledger::{Account, Decision, Fetched, Outcome, Refundable, Request, State, accounts_named};
+use raftbank_ledger::{Account, Decision, Fetched, Outcome, Pending, Refundable, Request, State, Step, accounts_named};
 
 use crate::context::failed;
 use crate::message::is_well_formed;
@@ -74,7 +74,12 @@ pub(crate) fn affected_accounts(request: &Request, state: &State, fetched: &Fetc
     let Some(transaction) = request.transaction() else { return accounts };
     let holds =
         transaction.used_holds().chain(transaction.refunded_ids()).filter_map(|id| state.hold_with(fetched, id));
-    accounts.extend(holds.flat_map(|hold| [hold.from.clone(), hold.to.clone()]));
+    accounts.extend(holds.flat_map(Pending::accounts).cloned());
+    for step in &transaction.steps {
+        if let Step::Hold { from, to, .. } = step {
+            accounts.extend(from.iter().chain([to]).cloned());
+        }
+    }
     for part in transaction.refunded_parts().all().cloned() {
         match part {
             Refundable::Moved { from, to, .. } => accounts.extend([from, to]),

@@ -128,7 +128,7 @@ impl Archive {
             let id = &entry.request.id;
             let digest = entry.request.digest();
             let record = IdRecord::of(&block.header, self.last.time_ms, index, entry, digest);
-            let holds = entry.hold_ids().map(|id| (id, IdRecord::of_hold_step(block.header.height, index)));
+            let holds = entry.other_ids().map(|id| (id, IdRecord::of_hold_step(block.header.height, index)));
             for (id, record) in holds.chain([(id, record)]) {
                 if self.rows.insert(id.clone(), Archived { record, hold: None, refund: None }).is_some() {
                     return Err(Violation::IdTwice(id.to_string()));

@@ -43,7 +43,7 @@ pub(super) fn at_level_2() -> (Cluster, usize) {
     assert!(is_committed(&cluster.execute(leader, "in", credit("alice", 100))));
     assert!(is_committed(&cluster.execute(leader, "bob", open("bob"))));
     let leg = Leg { from: account("alice"), to: account("bob"), amount: money(30), memo: String::new() };
-    let hold = Step::Hold { id: RequestId::parse("order").unwrap(), leg, timeout_ms: 600_000, four_eyes: false };
+    let hold = Step::hold(RequestId::parse("order").unwrap(), leg, 600_000, false);
     response(&mut cluster, leader, write(&transaction("checkout", vec![hold])));
     (cluster, (leader + 1) % 3)
 }

@@ -1,6 +1,6 @@
 //! The canonical JSON of a transaction. `originals`, `effects` and `failure` are omitted if empty.
 
-use raftbank_ledger::{Account, Effect, Failure, Leg, Original, Step, Transaction};
+use raftbank_ledger::{Account, Effect, Failure, Original, Step, Transaction};
 use serde_json::{Value, json};
 
 use super::read::Fields;
@@ -28,8 +28,8 @@ fn step_json(step: &Step) -> Value {
     if step.is_forced() {
         object["force"] = json!(true);
     }
-    if let Some(Leg { from, to, amount, memo }) = step.leg() {
-        transfer(&mut object, from, to, *amount, memo);
+    if let Some((from, to, amount)) = step.terms() {
+        transfer(&mut object, from, to, amount, step.memo());
     }
     if let Step::Post { amount, memo, .. } | Step::Refund { amount, memo, .. } | Step::Draw { amount, memo, .. } = step
     {
@@ -40,10 +40,7 @@ fn step_json(step: &Step) -> Value {
     }
     match step {
         Step::Transfer(_) | Step::ForcedTransfer(_) => {}
-        Step::Draw { from, to, .. } => {
-            object["sources"] = from.iter().map(Account::as_str).collect();
-            object["to"] = json!(to.as_str());
-        }
+        Step::Draw { from, to, .. } => put_sources(&mut object, from, to),
         Step::PartialPost { hold, amount, memo } => {
             put_money(&mut object, *amount);
             object["hold"] = json!(hold.as_str());
@@ -60,7 +57,12 @@ fn step_json(step: &Step) -> Value {
             }
         }
         Step::Open { account, asset, overdraft } => put_terms(&mut object, account, *asset, *overdraft),
-        Step::Hold { id, timeout_ms, four_eyes, .. } => {
+        Step::Hold { id, from, to, amount, memo, timeout_ms, four_eyes } => {
+            if from.len() != 1 {
+                put_sources(&mut object, from, to);
+                put_money(&mut object, *amount);
+                object["memo"] = json!(memo);
+            }
             object["id"] = json!(id.as_str());
             object["timeout_ms"] = json!(timeout_ms);
             object["four_eyes"] = json!(four_eyes);
@@ -74,6 +76,11 @@ fn step_json(step: &Step) -> Value {
         }
     }
     object
+}
+
+fn put_sources(object: &mut Value, from: &[Account], to: &Account) {
+    object["sources"] = from.iter().map(Account::as_str).collect();
+    object["to"] = json!(to.as_str());
 }
 
 fn original_json(Original { id, date, metadata, operation }: &Original) -> Value {
@@ -122,7 +129,10 @@ impl Fields<'_> {
             "hold" => {
                 let timeout_ms = self.number("timeout_ms")?;
                 let four_eyes = self.flag("four_eyes")?;
-                Step::Hold { id: self.id("id")?, leg: self.leg()?, timeout_ms, four_eyes }
+                let id = self.id("id")?;
+                let from = if has("sources") { self.sources()? } else { vec![self.account("from")?] };
+                let to = self.account("to")?;
+                Step::Hold { id, from, to, amount: self.money()?, memo: self.memo()?, timeout_ms, four_eyes }
             }
             "post" if has("final") => {
                 Step::PartialPost { hold: self.id("hold")?, amount: self.money()?, memo: self.memo()? }
@@ -135,7 +145,7 @@ impl Fields<'_> {
                 Step::Refund { request, step, amount: self.money_or_all()?, memo: self.memo()?, force: has("force") }
             }
             "draw" => {
-                let from = self.sources().ok_or_else(|| self.invalid("sources"))?;
+                let from = self.sources()?;
                 let to = self.account("to")?;
                 Step::Draw { from, to, amount: self.money_or_all()?, memo: self.memo()? }
             }
@@ -154,8 +164,10 @@ impl Fields<'_> {
         })
     }
 
-    fn sources(&self) -> Option<Vec<Account>> {
-        self.object.get("sources")?.as_array()?.iter().map(|name| Account::parse(name.as_str()?).ok()).collect()
+    fn sources(&self) -> Result<Vec<Account>, ProofError> {
+        let names = self.object.get("sources").and_then(Value::as_array);
+        let accounts = names.and_then(|names| names.iter().map(|name| Account::parse(name.as_str()?).ok()).collect());
+        accounts.ok_or_else(|| self.invalid("sources"))
     }
 
     fn quoted(&self) -> Result<Original, ProofError> {

@@ -107,8 +107,8 @@ impl<'a> RefundList<'a> {
                 if capture.is_final {
                     return holds.get(hold).map_or(0, |hold| hold.partial);
                 }
-                let mut drawn = totals.get(&capture.request).into_iter().flat_map(|total| &total.drawn);
-                drawn.find(|drawn| usize::from(drawn.step) == capture.step).map_or(0, |drawn| drawn.amount.amount.get())
+                let step = u8::try_from(capture.step).ok();
+                totals.get(&capture.request).zip(step).map_or(0, |(total, step)| total.offset(step))
             };
             apportion(shares, offset(&first), refunded, offset);
         }

@@ -7,7 +7,7 @@ use raftbank_ledger::{
     RequestId, Returned,
 };
 
-/// One movement of a payment, and how much of it was refunded. A draw has one for each source that paid.
+/// One movement of a payment, and how much of it was refunded. There is one for each source that paid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefundablePart {
     /// Its step or leg; 0 in a payment that has none.
@@ -20,6 +20,8 @@ pub struct RefundablePart {
     pub amount: Money,
     /// The amount refunded, in minor units. Refunds that name a hold count towards its oldest captures.
     pub refunded: u64,
+    /// Whether it is one account's share of a draw, or of a hold on several accounts.
+    pub is_share: bool,
     /// The payment or hold under which its refunds are counted, or both, each with its latest refund.
     pub(super) counted: Vec<(RequestId, RequestId)>,
     /// Whether it is one of several captures of a hold.
@@ -110,15 +112,15 @@ fn movements_of(
         if let Some(hold) = part.1.hold().filter(|_| balance.reduced_by.is_some()) {
             counted.extend(totals.get(hold).map(|total| (hold.clone(), total.by.clone())));
         }
-        let owed = BTreeMap::from_iter(balance.split(balance.left));
-        for (payer, paid) in balance.paid.iter().rev() {
+        for ((payer, paid), owed) in balance.paid.iter().zip(balance.owed()).rev() {
             let Ok(amount) = Amount::new(*paid) else { continue };
             movements.push(RefundablePart {
                 step: part.0,
                 from: payer.clone(),
                 to: balance.payee.clone(),
                 amount: Money { amount, asset: balance.asset },
-                refunded: paid - owed.get(payer).map_or(0, |owed| owed.amount.get()),
+                refunded: paid - owed,
+                is_share: balance.paid.len() > 1 || matches!(part.1, Refundable::Drawn { .. }),
                 counted: counted.clone(),
                 is_one_of_several: balance.caps.len() > 1,
             });

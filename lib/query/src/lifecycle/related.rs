@@ -32,7 +32,7 @@ pub fn answer(
     let mut holds = Vec::new();
     for id in named_holds(&state, &this) {
         let Some(hold) = state.add_hold(source, &id)? else { continue };
-        if [&hold.pending.from, &hold.pending.to].iter().any(|account| patterns.allow(account.as_str())) {
+        if hold.pending.parties().any(|account| patterns.allow(account.as_str())) {
             holds.push((id, hold.pending));
         }
     }

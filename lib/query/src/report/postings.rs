@@ -7,7 +7,7 @@ use super::budget::{Budget, metadata_bytes};
 use super::unmoved::Unmoved;
 use super::walk::{Candidates, Lookahead, SortKey, Walk};
 use super::{Page, refunded};
-use crate::day::block_day;
+use crate::day::{block_day, other_day};
 use crate::span::Bounds;
 use crate::{Error, Mention, Moved, Sink, Source, add_up, post};
 
@@ -16,7 +16,7 @@ pub struct Scope<'a, S> {
     pub walk: Walk<'a, S>,
     pub account: &'a Account,
     pub filter: PostingFilter,
-    /// In a span of days, the lines that move no money. `walk` then supplies only those that do.
+    /// In a span of days, the lines that belong to their block's local day. `walk` then supplies only the others.
     pub unmoved: Option<Unmoved<'a, S>>,
     /// The span's days lie in the closed period, so a later refund must not change the statement.
     is_closed: bool,
@@ -48,7 +48,7 @@ impl<'a, S: Source> Scope<'a, S> {
     }
 
     /// Like [`Walk::run`], merged with [`Scope::unmoved_rows`]. A mention has only the lines that are listed under its
-    /// key, so a backdated transaction that pays and places a hold comes twice.
+    /// key, so a transaction that pays and places a hold comes twice if its local day is not its day in UTC.
     pub fn run(
         &self,
         first: SortKey,
@@ -65,7 +65,7 @@ impl<'a, S: Source> Scope<'a, S> {
         };
         let mut goes_on = true;
         self.walk.run(first, |key, mention| {
-            let mut listed = mention.map(|mention| Mention { lines: mention.movements, ..*mention });
+            let mut listed = mention.map(|mention| Mention { lines: mention.dated_lines(), ..*mention });
             while let Some((other_key, other)) = take_through(Some(key))? {
                 if other_key == key {
                     listed = Some(listed.map_or(other, |moved| Mention { lines: moved.lines + other.lines, ..moved }));
@@ -137,11 +137,11 @@ pub fn page<S: Source>(scope: &Scope<'_, S>, page: &PostingsPage, sink: &impl Si
     Ok((ReportRows::Postings { rows, balance }, next))
 }
 
-/// Appends a request's postings, with those that move no money under their block's day.
+/// Appends a request's postings, each under the day on which it is listed.
 pub fn post_in_zone(source: &impl Source, account: &Account, moved: &Moved, postings: &mut Vec<Posting>) {
     post(account, moved, |mut posting| {
         if posting.change == 0 {
-            posting.date = block_day(source, moved.time_ms);
+            posting.date = other_day(&moved.entry, moved.time_ms).unwrap_or_else(|| block_day(source, moved.time_ms));
         }
         postings.push(posting);
     });

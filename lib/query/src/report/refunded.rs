@@ -1,7 +1,7 @@
 //! How much of each posting has been refunded.
 //!
-//! A posting's refunded amount is what it paid minus what can still be refunded of it. So the refunds of a draw show on
-//! its last source first, and a refund by a hold's id shows on the hold's oldest captures.
+//! A posting's refunded amount is what it paid minus what can still be refunded of it. So the refunds of a draw or capture
+//! show on its last source first, and a refund by a hold's id shows on the hold's oldest captures.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -62,8 +62,8 @@ pub fn fill_in(
         };
         let (Some(balance), Some(paid)) = (balance, posting.amount) else { continue };
         let payer = if posting.change < 0 { Some(account) } else { posting.counterpart.as_ref() };
-        let left = balance.split(balance.left).into_iter().find(|(owed, _)| Some(*owed) == payer);
-        let units = paid.amount.get().saturating_sub(left.map_or(0, |(_, left)| left.amount.get()));
+        let Some((whole, left)) = payer.and_then(|payer| balance.of_payer(payer)) else { continue };
+        let units = whole - left;
         let own = totals(balance.caps[0].id).map(|total| &total.by);
         let of_hold = hold_total.as_ref();
         // A capture's own refund is known to be the later one only if it is also its hold's latest.

@@ -134,7 +134,7 @@ fn scan_span<'a, S: Source>(
             waypoints.push(Waypoint { key, rows, balance });
         }
         let Some(mention) = mention else { return Ok(true) };
-        let lines = if scope.unmoved.is_some() { mention.movements } else { mention.lines };
+        let lines = if scope.unmoved.is_some() { mention.dated_lines() } else { mention.lines };
         rows += u64::from(scope.rows_of(&Mention { lines, ..*mention }));
         balance += mention.change;
         turnover.lines += u64::from(lines);

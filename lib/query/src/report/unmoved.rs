@@ -1,4 +1,5 @@
-//! The lines of an account that move no money, in a span of days: holds, voids, declines and changes of the account.
+//! The lines of an account that move no money and have no value date, in a span of days: holds, voids, declines and
+//! changes of the account.
 //!
 //! They belong to their block's day in the ledger's zone, and the index knows only days in UTC. But block times never
 //! decrease, so a local day is a range of blocks, and these lines are in order in the chain.
@@ -86,7 +87,7 @@ impl<'a, S: Source> Unmoved<'a, S> {
             return Ok(());
         }
         visit(self.source.summed_mentions(self.account, span.start..=Position(span.end.0 - 1))?, |sum| {
-            each(sum.position, u64::from(sum.lines - sum.movements));
+            each(sum.position, u64::from(sum.lines - sum.dated_lines()));
             Ok(true)
         })
     }
@@ -103,9 +104,9 @@ impl<'a, S: Source> Unmoved<'a, S> {
         Ok(Box::new(move |batch| {
             let has_more = mentions(batch)?;
             let last = batch.last().map(|mention| mention.position);
-            batch.retain(|mention| mention.lines > mention.movements || Some(mention.position) == last);
+            batch.retain(|mention| mention.lines > mention.dated_lines() || Some(mention.position) == last);
             for mention in batch.iter_mut() {
-                let lines = mention.lines - mention.movements;
+                let lines = mention.lines - mention.dated_lines();
                 *mention = Mention { lines, ..Mention::bare(mention.position, mention.day) };
             }
             if source.local_day(0).is_some() {
@@ -116,7 +117,7 @@ impl<'a, S: Source> Unmoved<'a, S> {
     }
 }
 
-/// The account's mentions. Where their sums show nothing but movements, the sums stand in for them.
+/// The account's mentions. Where their sums show none of these lines, the sums stand in for them.
 fn skipping_payments<'a>(
     source: &'a impl Source,
     account: &'a Account,
@@ -135,7 +136,7 @@ fn skipping_payments<'a>(
         batch.extend_from_slice(sums.peek()?);
         sums.consumed += batch.len();
         let Some(start) = batch.first().map(|sum| sum.position) else { return Ok(false) };
-        if batch.iter().any(|sum| sum.lines > sum.movements) {
+        if batch.iter().any(|sum| sum.lines > sum.dated_lines()) {
             let end = sums.peek()?.first().map_or(last, |next| Position(next.position.0 - 1));
             singles = Some(source.mentions(account, start..=end, false)?);
             batch.clear();

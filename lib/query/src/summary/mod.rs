@@ -2,13 +2,13 @@
 //!
 //! They come from the lines that a reader may see, so they say nothing about the steps of others.
 
+mod placed;
 mod progress;
 mod state;
 
-use raftbank_ledger::{
-    Account, Amount, Asset, Balance, Day, Entry, EntryLine, LineKind, Money, Outcome, Pending, RequestId,
-};
+use raftbank_ledger::{Account, Amount, Asset, Balance, Day, Entry, EntryLine, LineKind, Money, Outcome, RequestId};
 
+use self::placed::Placed;
 pub use self::progress::Progress;
 pub use self::state::{State, main_step};
 use crate::headline::returned_to_funders;
@@ -53,31 +53,33 @@ pub struct RefundedTo {
 }
 
 impl Summary {
-    /// The summary of these lines of one request, on the ledger's day `today`.
-    pub fn of(entry: &Entry, lines: &[EntryLine<'_>], progress: &Progress, today: Day) -> Self {
+    /// The summary of these lines of one request, on the ledger's day `today`, for a reader who `sees` these accounts.
+    pub fn of(
+        entry: &Entry,
+        lines: &[EntryLine<'_>],
+        progress: &Progress,
+        today: Day,
+        sees: impl Fn(&Account) -> bool,
+    ) -> Self {
         let is_committed = entry.outcome == Outcome::Committed;
         // The hold of a declined transaction does not exist, and a later hold may have taken its id.
         let nothing = Progress::default();
         let progress = if is_committed { progress } else { &nothing };
-        let mut principal = principal_lines(lines);
+        let placed = Placed::new(lines, progress, sees);
+        let mut principal = placed.as_they_are_now(principal_lines(lines));
         let is_released =
-            |line: &EntryLine<'_>| progress.placed(line).is_some_and(|hold| !hold.is_open() && hold.posted == 0);
+            |line: &EntryLine<'_>| placed.hold(line).is_some_and(|hold| !hold.is_open() && hold.posted == 0);
         if !principal.iter().all(is_released) {
             principal.retain(|line| !is_released(line));
-        }
-        for line in &mut principal {
-            line.amount = progress.placed(line).map_or(line.amount, hold_amount);
         }
         let main = main_line(&principal);
         let parts = progress.paid_parts(entry, &principal);
         let refunded = headline_of(&principal, returned_to_funders(&parts));
-        let moved = |line: &EntryLine<'_>| match progress.placed(line) {
-            Some(hold) => hold.posted,
-            None => u64::from(line.moved) * line.amount.amount.get(),
-        };
+        let moved =
+            |line: &EntryLine<'_>| placed.captured(line).unwrap_or(u64::from(line.moved) * line.amount.amount.get());
 
         // An open hold comes first, because it still needs action.
-        let holds = || principal.iter().filter_map(|line| progress.placed(line));
+        let holds = || principal.iter().filter_map(|line| placed.hold(line));
         let open = holds().find(|hold| hold.is_open());
         let state = if !is_committed {
             State::Declined
@@ -87,7 +89,7 @@ impl Summary {
         } else if entry.request.date.is_some_and(|date| date > today) {
             State::FutureDated
         } else {
-            match (open.or_else(|| progress.placed(main?)), main.map(|line| line.kind)) {
+            match (open.or_else(|| placed.hold(main?)), main.map(|line| line.kind)) {
                 (Some(hold), _) => match State::of_hold(hold) {
                     State::Pending if holds().any(|other| other.posted > 0) => State::PartlyCaptured,
                     state => state,
@@ -105,6 +107,8 @@ impl Summary {
         // The memo of a fee that the payee pays says nothing about the sale.
         let of_payer = lines.iter().filter(|line| main.is_some_and(|main| main.from == line.from));
         let memo = main.into_iter().chain(of_payer).map(|line| line.memo).find(|memo| !memo.is_empty());
+        let mut ended_by: Vec<_> = holds().filter_map(|hold| hold.ended_by.clone()).collect();
+        ended_by.dedup();
         Self {
             amounts: headline_amounts(&principal),
             paid: headline_of(&principal, principal.iter().map(moved)),
@@ -114,10 +118,12 @@ impl Summary {
             not_refunded: principal.iter().zip(&parts).filter_map(rest).collect(),
             memo: memo.unwrap_or_default().to_owned(),
             main: main.and_then(|main| {
-                lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts())
+                // A raise can have added the payer to a hold.
+                let same = lines.iter().position(|line| line.step == main.step && line.accounts() == main.accounts());
+                same.or_else(|| lines.iter().position(|line| line.step == main.step))
             }),
             is_redundant: is_committed && !is_live,
-            ended_by: holds().filter_map(|hold| hold.ended_by.clone()).collect(),
+            ended_by,
         }
     }
 }
@@ -146,10 +152,4 @@ fn headline_of(lines: &[EntryLine<'_>], units: impl Iterator<Item = u64>) -> Vec
         changed.push(line);
     }
     headline_amounts(&changed)
-}
-
-/// What a hold has captured and may still capture, or else what it released.
-fn hold_amount(hold: &Pending) -> Money {
-    let held = if hold.is_open() { hold.amount.amount.get() } else { 0 };
-    Amount::new(hold.posted + held).map_or(hold.amount, |amount| Money { amount, ..hold.amount })
 }

@@ -31,11 +31,6 @@ impl Progress {
         self.totals.get(id).is_some_and(|total| is_ambiguous(total, lines))
     }
 
-    /// The hold that a line of a committed request placed.
-    pub(super) fn placed(&self, line: &EntryLine<'_>) -> Option<&Pending> {
-        self.holds.get(line.hold.filter(|_| line.kind == LineKind::Hold)?)
-    }
-
     /// For each line, what it has moved and what is left of that to refund, in minor units. Empty without refunds.
     pub(super) fn paid_parts<'a>(&self, entry: &Entry, lines: &'a [EntryLine<'_>]) -> Vec<PaidPart<'a>> {
         let ids = lines.iter().filter_map(|line| line.hold).chain([&entry.request.id]);
@@ -59,14 +54,8 @@ impl Progress {
                 Some(hold) => RefundBalance::of(Some(&original), &(step, Refundable::Hold(hold)), holds, totals)?,
                 None => balances.get(&step)?.clone(),
             };
-            let (_, paid) = balance.paid.iter().find(|(payer, _)| *payer == *line.from)?;
-            let left = balance.split(balance.left).into_iter().find(|(payer, _)| **payer == *line.from);
-            Some(PaidPart {
-                from: &line.from,
-                to: &line.to,
-                paid: *paid,
-                left: left.map_or(0, |(_, left)| left.amount.get()),
-            })
+            let (paid, left) = balance.of_payer(&line.from)?;
+            Some(PaidPart { from: &line.from, to: &line.to, paid, left })
         };
         lines
             .iter()

@@ -2,6 +2,7 @@
 
 use raftbank_ledger::{Account, Balance, RelatedHold};
 
+use super::exclusion::Exclusion;
 use super::groups::Groups;
 use crate::sink::check_connected;
 use crate::{Error, Position, Sink, Source, related_holds};
@@ -13,14 +14,21 @@ pub struct Counterparts<'a, S, K> {
     source: &'a S,
     sink: &'a K,
     accounts: &'a [&'a Account],
+    excluded: &'a Exclusion,
     groups: &'a mut Groups<Account>,
     /// Each payment with the index of one of its accounts.
     pending: Vec<(Position, usize)>,
 }
 
 impl<'a, S: Source, K: Sink> Counterparts<'a, S, K> {
-    pub fn new(source: &'a S, sink: &'a K, accounts: &'a [&'a Account], groups: &'a mut Groups<Account>) -> Self {
-        Self { source, sink, accounts, groups, pending: Vec::new() }
+    pub fn new(
+        source: &'a S,
+        sink: &'a K,
+        accounts: &'a [&'a Account],
+        excluded: &'a Exclusion,
+        groups: &'a mut Groups<Account>,
+    ) -> Self {
+        Self { source, sink, accounts, excluded, groups, pending: Vec::new() }
     }
 
     /// Counts what a request has moved to and from the account with this index.
@@ -46,6 +54,9 @@ impl<'a, S: Source, K: Sink> Counterparts<'a, S, K> {
                 |id| RelatedHold::find(hold.as_slice(), id),
                 |line| {
                     let asset = line.amount.asset;
+                    if line.accounts().into_iter().any(|account| self.excluded.accounts.contains(account)) {
+                        return;
+                    }
                     if line.moved
                         && is_counted(&line.to)
                         && let Some(flow) = self.groups.flow(&line.from, asset)

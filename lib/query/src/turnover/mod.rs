@@ -4,6 +4,7 @@
 //! each account in each segment. Only counterparts need the entries themselves.
 
 mod counterparts;
+mod exclusion;
 mod groups;
 
 use std::ops::RangeInclusive;
@@ -15,6 +16,7 @@ use raftbank_api::{
 use raftbank_ledger::{Account, AccountSnapshot, Asset, Balance, Day};
 
 use self::counterparts::Counterparts;
+use self::exclusion::Exclusion;
 use self::groups::{Flow, Groups};
 use crate::balances::balance_before;
 use crate::sink::check_connected;
@@ -41,7 +43,10 @@ pub fn turnover(
     let prefix = ReportPrefix::parse(&query.prefix)?;
     let limit = query.limit.clamp(1, TURNOVER_ROWS_MAX) as usize;
     // One more row shows whether another page follows.
-    let scan = Scan { source, sink, known, query, prefix, bounds: span.bounds(source, height)?, rows_max: limit + 1 };
+    let bounds = span.bounds(source, height)?;
+    let mut scan =
+        Scan { source, sink, known, query, prefix, bounds, rows_max: limit + 1, excluded: Exclusion::default() };
+    scan.excluded = scan.exclusion()?;
     let mut reply = TurnoverReply::default();
     reply.height = height;
     reply.rows = match query.group {
@@ -100,9 +105,20 @@ struct Scan<'a, S, K> {
     prefix: ReportPrefix,
     bounds: Bounds,
     rows_max: usize,
+    excluded: Exclusion,
 }
 
 impl<S: Source, K: Sink> Scan<'_, S, K> {
+    fn exclusion(&self) -> Result<Exclusion, Error> {
+        let mut exclusion = Exclusion::new(&self.query.excluded)?;
+        let accounts = exclusion.accounts.clone();
+        if !accounts.is_empty() {
+            let batch = Batch { accounts: accounts.iter().collect(), assets: Vec::new() };
+            self.payments(&batch, false, |_, mention| exclusion.add_payment(mention.position))?;
+        }
+        Ok(exclusion.finish())
+    }
+
     fn by_account(&self) -> Result<Vec<TurnoverSums>, Error> {
         let after = self.query.after.as_ref().map_or("", |(account, _)| account);
         let start = Position::new(self.bounds.start, 0);
@@ -112,16 +128,17 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
             let mut flows = vec![Flow::default(); batch.accounts.len()];
             // What value dates move across the start of the span.
             let mut corrections = vec![0; batch.accounts.len()];
-            self.booked(batch, true, |at, mention| {
-                flows[at].add(mention);
+            let reduced = |at: usize, mention: &Mention| self.excluded.reduce(self.source, batch.accounts[at], mention);
+            self.booked(batch, self.excluded.allows_sums(), |at, mention| {
+                flows[at].add(&reduced(at, mention)?);
                 Ok(())
             })?;
-            self.dated(batch, 0..=u32::MAX, true, |at, mention| {
+            self.dated(batch, 0..=u32::MAX, self.excluded.allows_sums(), |at, mention| {
                 let is_dated_before = mention.day.number() < first_day;
                 let is_booked_before = mention.position < start;
                 corrections[at] += mention.change * (Balance::from(is_dated_before) - Balance::from(is_booked_before));
                 if self.bounds.admits(mention.date) {
-                    flows[at].add(mention);
+                    flows[at].add(&reduced(at, mention)?);
                 }
                 Ok(())
             })?;
@@ -142,9 +159,12 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
     fn by_period(&self, period: Period) -> Result<Vec<TurnoverSums>, Error> {
         let mut groups = self.groups(|key| period.parse(key))?;
         self.for_each_batch("", ACCOUNT_ROWS_MAX, |batch| {
-            self.payments(batch, true, |at, mention| {
-                if let Some(flow) = groups.flow(&period.start(mention.day), batch.assets[at]) {
-                    flow.add(mention);
+            self.payments(batch, self.excluded.allows_sums(), |at, mention| {
+                let mention = self.excluded.reduce(self.source, batch.accounts[at], mention)?;
+                if mention.movements > 0
+                    && let Some(flow) = groups.flow(&period.start(mention.day), batch.assets[at])
+                {
+                    flow.add(&mention);
                 }
                 Ok(())
             })?;
@@ -156,7 +176,8 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
     fn by_counterpart(&self) -> Result<Vec<TurnoverSums>, Error> {
         let mut groups = self.groups(|key| Account::parse(key).ok())?;
         self.for_each_batch("", ACCOUNT_ROWS_MAX, |batch| {
-            let mut counterparts = Counterparts::new(self.source, self.sink, &batch.accounts, &mut groups);
+            let mut counterparts =
+                Counterparts::new(self.source, self.sink, &batch.accounts, &self.excluded, &mut groups);
             self.payments(batch, false, |at, mention| counterparts.push(mention.position, at))?;
             counterparts.flush().map(|()| true)
         })?;
@@ -182,7 +203,10 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
             AccountQuery { after: after.to_owned(), patterns, limit: size as u32, ..AccountQuery::default() };
         let mut done = 0;
         loop {
-            let rows = self.known.rows().filter(|(account, _)| self.prefix.matches(account));
+            let rows = self
+                .known
+                .rows()
+                .filter(|(account, _)| self.prefix.matches(account) && !self.excluded.accounts.contains(*account));
             let (rows, more) = page.select(rows.map(|(account, state)| (account.as_str(), (account, state.asset))));
             let Some((last, _)) = rows.last() else { return Ok(()) };
             page.after = (*last).to_owned();

@@ -19,7 +19,7 @@ pub fn add(chain: &mut Chain, seed: u64) -> Result<()> {
         let mut steps = Vec::from_iter(rng.chance(250).then(|| Step::Transfer(leg(rng.range(1, 90)))));
         let mut ends = Vec::new();
         for hold in holds {
-            steps.push(Step::Hold { id: hold.clone(), leg: leg(rng.range(10, 90)), timeout_ms: 500, four_eyes: false });
+            steps.push(Step::hold(hold.clone(), leg(rng.range(10, 90)), 500, false));
             let end = match rng.below(5) {
                 0 => Step::Post { hold, amount: None, memo: String::new() },
                 1 => partial_capture(&hold, rng.range(1, 9)),

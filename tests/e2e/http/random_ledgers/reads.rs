@@ -99,8 +99,8 @@ impl Reader<'_> {
         let mut sums = BTreeMap::<String, Balance>::new();
         let placed: Vec<_> = entry.ids().filter(|_| entry.outcome == Outcome::Committed).collect();
         for id in &placed {
-            if let Some(hold) = self.chain.state.pendings().get(id) {
-                *sums.entry(hold.from.to_string()).or_default() += Balance::from(self.refunds.of_hold(id));
+            for (payer, units) in self.refunds.repaid(id) {
+                *sums.entry(payer.to_string()).or_default() += Balance::from(units);
             }
         }
         let mut is_known = true;

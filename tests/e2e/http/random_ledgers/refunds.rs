@@ -11,8 +11,8 @@ pub struct Refunds<'a> {
     chain: &'a Chain,
     /// By the payment that they name, its step, and the account that they repay.
     of_step: BTreeMap<(&'a RequestId, usize, Account), u64>,
-    /// By the hold whose captures they refund, whichever id they name.
-    of_hold: BTreeMap<&'a RequestId, u64>,
+    /// By the hold whose captures they refund, whichever id they name, and the account that they repay.
+    of_hold: BTreeMap<&'a RequestId, BTreeMap<Account, u64>>,
 }
 
 impl<'a> Refunds<'a> {
@@ -22,10 +22,10 @@ impl<'a> Refunds<'a> {
             for line in chain.movements(entry) {
                 let Some(payment) = line.refunds else { continue };
                 let units = line.amount.amount.get();
-                let step = (payment, line.refunded_step.unwrap_or(0), line.to.into_owned());
+                let step = (payment, line.refunded_step.unwrap_or(0), line.to.clone().into_owned());
                 *refunds.of_step.entry(step).or_default() += units;
                 if let Some(hold) = line.hold {
-                    *refunds.of_hold.entry(hold).or_default() += units;
+                    *refunds.of_hold.entry(hold).or_default().entry(line.to.into_owned()).or_default() += units;
                 }
             }
         }
@@ -33,7 +33,12 @@ impl<'a> Refunds<'a> {
     }
 
     pub fn of_hold(&self, hold: &RequestId) -> u64 {
-        self.of_hold.get(hold).copied().unwrap_or(0)
+        self.repaid(hold).map(|(_, units)| units).sum()
+    }
+
+    /// What each payer of a hold got back.
+    pub fn repaid(&self, hold: &RequestId) -> impl Iterator<Item = (&Account, u64)> {
+        self.of_hold.get(hold).into_iter().flatten().map(|(payer, units)| (payer, *units))
     }
 
     /// What was refunded of one movement of an entry. `None` if the blocks do not say, and the ledger cannot either.
@@ -44,11 +49,16 @@ impl<'a> Refunds<'a> {
         let step = (&entry.request.id, line.step, line.from.clone().into_owned());
         let own = self.of_step.get(&step).copied().unwrap_or(0);
         let Some(hold) = line.hold else { return Some(own) };
-        if self.chain.state.pendings().get(hold)?.partial == 0 {
-            return Some(self.of_hold(hold));
+        let pending = self.chain.state.pendings().get(hold)?;
+        if pending.partial == 0 {
+            return Some(self.repaid(hold).find(|(payer, _)| **payer == *line.from).map_or(0, |(_, units)| units));
         }
         if !self.is_refunded_by_id(hold) {
             return Some(own);
+        }
+        // Then a capture's refund may repay a payer that gave nothing to it.
+        if pending.from.are_several() {
+            return None;
         }
         // A refund by a hold's id names no capture, so the ledger is asked what remains of this one.
         let left = self.left(&entry.request, None)?;

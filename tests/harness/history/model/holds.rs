@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{Author, Money};
+use raftbank_ledger::{Author, Effect, Money};
 
 use super::{BALANCE_MAX, Key, Model, Refusal, at, money, set_at, units};
 
@@ -12,7 +12,7 @@ const EXPIRIES_MAX: usize = 4_096;
 /// A hold, open or finished.
 #[derive(Clone, Debug)]
 pub(super) struct Hold {
-    pub from: String,
+    pub payers: Vec<Payer>,
     pub to: String,
     /// What is still held, or was in the end.
     pub amount: Money,
@@ -26,18 +26,43 @@ pub(super) struct Hold {
     pub covered_left: u64,
 }
 
+/// One account that a hold reserves from. The amounts are in minor units.
+#[derive(Clone, Debug)]
+pub(super) struct Payer {
+    pub name: String,
+    pub held: u64,
+    /// What was captured of it and not refunded.
+    pub owed: u64,
+}
+
 /// One capture of a hold.
 #[derive(Clone, Debug)]
 pub(super) struct Capture {
     pub key: Key,
     pub moved: u64,
+    /// What it took from each payer.
+    pub shares: Vec<u64>,
     /// How much of it the refunds by the hold's id have passed.
     pub passed: u64,
     /// Whether they may have reached it.
     pub is_covered: bool,
 }
 
+/// The first `units` of these amounts.
+pub(super) fn front(mut units: u64, amounts: impl Iterator<Item = u64>) -> Vec<u64> {
+    let mut shares = Vec::new();
+    for amount in amounts {
+        shares.push(amount.min(units));
+        units = units.saturating_sub(amount);
+    }
+    shares
+}
+
 impl Hold {
+    fn front(&self, amount: Money) -> Vec<u64> {
+        front(amount.amount.get(), self.payers.iter().map(|payer| payer.held))
+    }
+
     pub fn captured(&self) -> u64 {
         self.captures.iter().map(|capture| capture.moved).sum()
     }
@@ -70,15 +95,18 @@ impl Model {
     /// The amount now held on each account.
     pub fn holds(&self) -> BTreeMap<String, i128> {
         let mut sums = BTreeMap::new();
-        for hold in self.holds.values().filter(|hold| hold.ended.is_none()) {
-            *sums.entry(hold.from.clone()).or_insert(0) += units(hold.amount);
+        for payer in self.open_payers().filter(|payer| payer.held > 0) {
+            *sums.entry(payer.name.clone()).or_insert(0) += i128::from(payer.held);
         }
         sums
     }
 
     pub(super) fn holds_now(&self, account: &str) -> i128 {
-        let open = self.holds.values().filter(|hold| hold.ended.is_none() && hold.from == account);
-        open.map(|hold| units(hold.amount)).sum()
+        self.open_payers().filter(|payer| payer.name == account).map(|payer| i128::from(payer.held)).sum()
+    }
+
+    fn open_payers(&self) -> impl Iterator<Item = &Payer> {
+        self.holds.values().filter(|hold| hold.ended.is_none()).flat_map(|hold| &hold.payers)
     }
 
     pub(super) fn expire(&mut self) {
@@ -96,19 +124,63 @@ impl Model {
         &mut self,
         by: Option<&Author>,
         id: &str,
-        (from, to, amount): (&str, &str, Money),
+        (from, to, amount): (&[&str], &str, Money),
         timeout_ms: u64,
         four_eyes: bool,
     ) -> Result<(), Refusal> {
         let not_by = if four_eyes { Some(by.ok_or("same_author")?.clone()) } else { None };
-        self.check_transfer(&BTreeMap::new(), from, to, amount)?;
-        self.reserve(from, units(amount));
-        let from = from.to_owned();
+        let mut payers = Vec::new();
+        for (name, held) in from.iter().zip(self.divide(from, to, amount)?) {
+            self.reserve(name, held.into());
+            payers.push(Payer { name: (*name).to_owned(), held, owed: 0 });
+        }
         let to = to.to_owned();
         let expires_ms = self.time_ms.saturating_add(timeout_ms);
-        let hold = Hold { from, to, amount, expires_ms, not_by, ended: None, captures: Vec::new(), covered_left: 0 };
+        let hold = Hold { payers, to, amount, expires_ms, not_by, ended: None, captures: Vec::new(), covered_left: 0 };
         self.holds.insert(id.to_owned(), hold);
         Ok(())
+    }
+
+    /// What a hold or a raise takes from each source.
+    fn divide(&self, from: &[&str], to: &str, amount: Money) -> Result<Vec<u64>, Refusal> {
+        let mut shares = Vec::new();
+        for source in from {
+            let (payer, _) = self.parties(&BTreeMap::new(), source, to, amount.asset)?;
+            let missing = amount.amount.get() - shares.iter().sum::<u64>();
+            let available = u64::try_from(payer.balance - self.holds_now(source)).unwrap_or(0);
+            let share = if from.last() == Some(source) { missing } else { missing.min(available) };
+            if let Some(share) = money(share, amount.asset) {
+                self.check_transfer(&BTreeMap::new(), source, to, share)?;
+            }
+            shares.push(share);
+        }
+        Ok(shares)
+    }
+
+    /// Checks that a single verb can name a hold.
+    pub(super) fn single(&self, id: &str) -> Result<(), Refusal> {
+        if self.holds.get(id).is_some_and(|hold| hold.payers.len() > 1) { Err("unknown_pending") } else { Ok(()) }
+    }
+
+    /// Records an effect for each payer of a hold that has one of these shares.
+    pub(super) fn record_shares(&mut self, step: u8, part: u8, id: &str, shares: &[u64]) {
+        let hold = self.holds[id].clone();
+        for (payer, share) in hold.payers.iter().zip(shares) {
+            if let Some(amount) = money(*share, hold.amount.asset) {
+                self.record(step, part, &payer.name, &hold.to, amount);
+            }
+        }
+    }
+
+    /// Records the parts that were held `before` a step, and that it has not `used`.
+    pub(super) fn record_releases(&mut self, step: u8, id: &str, before: &[u64], used: &[u64]) {
+        let unused: Vec<_> = before.iter().zip(used).map(|(held, used)| if *used == 0 { *held } else { 0 }).collect();
+        self.record_shares(step, Effect::RELEASED, id, &unused);
+    }
+
+    /// What a hold reserves of each payer, or did in the end. Empty if it does not exist.
+    pub(super) fn parts_held(&self, id: &str) -> Vec<u64> {
+        self.holds.get(id).into_iter().flat_map(|hold| &hold.payers).map(|payer| payer.held).collect()
     }
 
     pub(super) fn void(&mut self, id: &str) -> Result<(), Refusal> {
@@ -133,7 +205,12 @@ impl Model {
     pub(super) fn post_part(&mut self, by: Option<&Author>, key: Key, id: &str, amount: Money) -> Result<(), Refusal> {
         self.capture(by, key, id, amount)?;
         self.change(id, |hold| match money(hold.amount.amount.get() - amount.amount.get(), amount.asset) {
-            Some(rest) => hold.amount = rest,
+            Some(rest) => {
+                for (position, share) in hold.front(amount).into_iter().enumerate() {
+                    hold.payers[position].held -= share;
+                }
+                hold.amount = rest;
+            }
             None => hold.ended = Some("already_posted"),
         });
         Ok(())
@@ -150,16 +227,21 @@ impl Model {
         if grows && hold.not_by.is_some() {
             return Err("four_eyes_hold");
         }
-        if grows && self.frozen.contains(&hold.from) {
+        let mut parts = hold.front(amount);
+        if grows && hold.payers.iter().zip(&parts).any(|(payer, kept)| *kept > 0 && self.frozen.contains(&payer.name)) {
             return Err("account_frozen");
         }
         if let Some(raise) = money(amount.amount.get().saturating_sub(hold.amount.amount.get()), amount.asset) {
-            self.check_transfer(&BTreeMap::new(), &hold.from, &hold.to, raise)?;
+            let from: Vec<_> = hold.payers.iter().map(|payer| payer.name.as_str()).collect();
+            parts = parts.iter().zip(self.divide(&from, &hold.to, raise)?).map(|(kept, more)| kept + more).collect();
         }
         if i128::from(hold.captured()) + units(amount) > BALANCE_MAX {
             return Err("balance_overflow");
         }
         self.change(id, |hold| {
+            for (payer, held) in hold.payers.iter_mut().zip(parts) {
+                payer.held = held;
+            }
             hold.amount = amount;
             hold.expires_ms = expires_ms;
         });
@@ -177,7 +259,8 @@ impl Model {
     }
 
     fn capture(&mut self, by: Option<&Author>, key: Key, id: &str, amount: Money) -> Result<(), Refusal> {
-        let Hold { from, to, amount: all, not_by, .. } = self.open_hold(id)?.clone();
+        let shares = self.open_hold(id)?.front(amount);
+        let Hold { payers, to, amount: all, not_by, .. } = self.open_hold(id)?.clone();
         // An unknown author could be the hold's own.
         if not_by.is_some_and(|maker| by.is_none_or(|by| *by == maker)) {
             return Err("same_author");
@@ -188,31 +271,39 @@ impl Model {
         if units(amount) > units(all) {
             return Err("exceeds_pending");
         }
-        let (Some(payer), Some(payee)) = (self.now(&from), self.now(&to)) else { return Err("unknown_account") };
-        if payee.is_closed() {
-            return Err("account_closed");
+        for (Payer { name: from, .. }, share) in payers.iter().zip(&shares).filter(|(_, share)| **share > 0) {
+            let share = i128::from(*share);
+            let (Some(payer), Some(payee)) = (self.now(from), self.now(&to)) else { return Err("unknown_account") };
+            if payee.is_closed() {
+                return Err("account_closed");
+            }
+            if self.frozen.contains(from) {
+                return Err("account_frozen");
+            }
+            if payee.balance + share > BALANCE_MAX {
+                return Err("balance_overflow");
+            }
+            self.set(from, payer.with_balance(payer.balance - share));
+            self.set(&to, payee.with_balance(payee.balance + share));
         }
-        if self.frozen.contains(&from) {
-            return Err("account_frozen");
-        }
-        if payee.balance + units(amount) > BALANCE_MAX {
-            return Err("balance_overflow");
-        }
-        self.set(&from, payer.with_balance(payer.balance - units(amount)));
-        self.set(&to, payee.with_balance(payee.balance + units(amount)));
-        let capture = Capture { key, moved: amount.amount.get(), passed: 0, is_covered: false };
-        self.change(id, |hold| hold.captures.push(capture));
+        self.change(id, |hold| {
+            for (payer, share) in hold.payers.iter_mut().zip(&shares) {
+                payer.owed += share;
+            }
+            hold.captures.push(Capture { key, moved: amount.amount.get(), shares, passed: 0, is_covered: false });
+        });
         Ok(())
     }
 
-    /// Changes an open hold, and with it the amount held on its payer.
+    /// Changes an open hold, and with it the amounts held on its payers.
     fn change(&mut self, id: &str, change: impl FnOnce(&mut Hold)) {
+        let before = self.parts_held(id);
         let hold = self.holds.get_mut(id).expect("an open hold");
-        let from = hold.from.clone();
-        let before = units(hold.amount);
         change(hold);
-        let after = if hold.ended.is_none() { units(hold.amount) } else { 0 };
-        self.reserve(&from, after - before);
+        let is_open = hold.ended.is_none();
+        for (payer, before) in hold.payers.clone().into_iter().zip(before) {
+            self.reserve(&payer.name, i128::from(if is_open { payer.held } else { 0 }) - i128::from(before));
+        }
     }
 
     fn reserve(&mut self, account: &str, change: i128) {

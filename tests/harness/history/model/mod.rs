@@ -172,11 +172,11 @@ impl Model {
             Operation::Member(_) => unreachable!("member changes are not modelled"),
             Operation::Put { key, value } => {
                 // Nodes ensure that a level record is the first request of its block.
-                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2'..=b'5']);
+                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2'..=b'6']);
                 let raises = is_level
                     && self.values.get(key).and_then(|versions| versions.last()).is_none_or(|(_, level)| level < value);
                 let mut levels = self.values.get(&b"raftbank/level"[..]).into_iter().flatten();
-                let has_settings = levels.any(|(height, level)| *height < self.height && level == b"5");
+                let has_settings = levels.any(|(height, level)| *height < self.height && level[..] >= b"5"[..]);
                 let is_setting = has_settings && key.starts_with(b"raftbank/settings/");
                 if self.height > 0 && key.starts_with(b"raftbank/") && !raises && !is_setting {
                     return Err("reserved_key");
@@ -190,16 +190,17 @@ impl Model {
             }
             Operation::Linked { legs } => self.pay(&transfers_of(legs)),
             Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => {
-                let transfer = (from.as_str(), to.as_str(), *amount);
+                let transfer = (&[from.as_str()][..], to.as_str(), *amount);
                 self.place_hold(by, request.id.as_str(), transfer, *timeout_ms, *four_eyes)
             }
             Operation::Post { pending, amount, .. } => {
+                self.single(pending.as_str())?;
                 if amount.is_none() {
                     check_limit(request, &[self.open_hold(pending.as_str())?.amount])?;
                 }
                 self.post(by, (request.id.to_string(), 0, 0), pending.as_str(), *amount)
             }
-            Operation::Void { pending } => self.void(pending.as_str()),
+            Operation::Void { pending } => self.single(pending.as_str()).and_then(|()| self.void(pending.as_str())),
             Operation::Reverse { original, amount, .. } => self.reverse(original, *amount),
             Operation::Transaction(transaction) => self.transaction(request, transaction),
             Operation::Freeze { account } => {

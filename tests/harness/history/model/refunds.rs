@@ -2,7 +2,7 @@
 
 use raftbank_ledger::{Asset, Leg, Money, Operation, Original, RequestId, Step, Transaction};
 
-use super::holds::Capture;
+use super::holds::{Capture, front};
 use super::{Key, Model, Refusal, money, world};
 
 /// Money that a payment moved from one payer.
@@ -11,6 +11,7 @@ pub(super) struct Part {
     key: Key,
     /// For a hold or a capture: the hold, whose total it counts towards.
     hold: Option<String>,
+    /// For a hold, only the first payer.
     from: String,
     to: String,
     asset: Asset,
@@ -50,8 +51,9 @@ impl Model {
         let mut owed = amount.map(|amount| amount.amount.get());
         for part in parts {
             let Some(back) = money(self.left(part).min(owed.unwrap_or(u64::MAX)), part.asset) else { continue };
-            self.refund(part, back, force)?;
-            self.record(number, part.key.1, &part.to, &part.from, back);
+            for (payer, share) in self.refund(part, back, force)? {
+                self.record(number, part.key.1, &part.to, &payer, share);
+            }
             owed = owed.map(|owed| owed - back.amount.get());
         }
         Ok(())
@@ -64,7 +66,7 @@ impl Model {
             if amount.amount.get() > self.left(&parts[0]) {
                 return Err("exceeds_original");
             }
-            return self.refund(&parts[0], amount, false);
+            return self.refund(&parts[0], amount, false).map(drop);
         }
         if parts.iter().any(|part| self.left(part) < part.moved) {
             return Err("exceeds_original");
@@ -75,9 +77,39 @@ impl Model {
         Ok(())
     }
 
-    fn refund(&mut self, part: &Part, amount: Money, force: bool) -> Result<(), Refusal> {
-        if force { self.force(&part.to, &part.from, amount) } else { self.pay(&[(&part.to, &part.from, amount)]) }?;
-        let units = amount.amount.get();
+    /// Returns who got how much.
+    fn refund(&mut self, part: &Part, amount: Money, force: bool) -> Result<Vec<(String, Money)>, Refusal> {
+        let mut repaid = Vec::new();
+        for (position, (payer, units)) in self.divide_refund(part, amount.amount.get()).into_iter().enumerate().rev() {
+            let Some(share) = money(units, amount.asset) else { continue };
+            if force { self.force(&part.to, &payer, share) } else { self.pay(&[(&part.to, &payer, share)]) }?;
+            if let Some(hold) = part.hold.as_ref().and_then(|id| self.holds.get_mut(id)) {
+                hold.payers[position].owed -= units;
+            }
+            repaid.push((payer, share));
+        }
+        self.count_refund(part, amount.amount.get());
+        Ok(repaid)
+    }
+
+    /// The payers of a part in order, each with its share of a refund.
+    fn divide_refund(&self, part: &Part, mut units: u64) -> Vec<(String, u64)> {
+        let Some(id) = &part.hold else { return vec![(part.from.clone(), units)] };
+        let payers = &self.holds[id].payers;
+        let mut shares: Vec<_> = payers.iter().map(|payer| (payer.name.clone(), 0)).collect();
+        let own = self.capture_of(part).map(|capture| front(self.left(part), capture.shares.iter().copied()));
+        // What the capture's own payers cannot take goes to the others.
+        for most in own.into_iter().chain([vec![u64::MAX; payers.len()]]) {
+            for (position, (_, share)) in shares.iter_mut().enumerate().rev() {
+                let more = units.min(most[position]).min(payers[position].owed - *share);
+                *share += more;
+                units -= more;
+            }
+        }
+        shares
+    }
+
+    fn count_refund(&mut self, part: &Part, units: u64) {
         let is_covered = self.capture_of(part).map(|capture| capture.is_covered);
         if let Some(id) = &part.hold {
             *self.refunded.entry((id.clone(), 0, 0)).or_default() += units;
@@ -88,12 +120,11 @@ impl Model {
                 None => {
                     let left = hold.captured() - self.refunded[&(id.clone(), 0, 0)];
                     hold.charge_captures(units, left);
-                    return Ok(());
+                    return;
                 }
             }
         }
         *self.refunded.entry(part.key.clone()).or_default() += units;
-        Ok(())
     }
 
     fn left(&self, part: &Part) -> u64 {
@@ -177,7 +208,7 @@ impl Model {
     fn hold_part(&self, id: &str) -> Result<Part, Refusal> {
         let hold = self.holds.get(id).ok_or("unknown_request")?;
         let key = (id.to_owned(), 0, 0);
-        let from = hold.from.clone();
+        let from = hold.payers[0].name.clone();
         let to = hold.to.clone();
         Ok(Part { key, hold: Some(id.to_owned()), from, to, asset: hold.amount.asset, moved: hold.captured() })
     }

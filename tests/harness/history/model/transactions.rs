@@ -21,7 +21,8 @@ impl Model {
             | Step::Refund { amount: None, .. }
             | Step::Draw { amount: None, .. } = step
             {
-                unstated.extend(copy.effects.iter().filter(|effect| effect.step == number).map(|effect| effect.amount));
+                let moved = |effect: &&Effect| effect.step == number && !effect.is_release_by(step);
+                unstated.extend(copy.effects.iter().filter(moved).map(|effect| effect.amount));
             }
             result.and_then(|()| check_limit(request, &unstated)).inspect_err(|_| self.refused_step = Some(number))?;
         }
@@ -55,33 +56,50 @@ impl Model {
 
     fn step(&mut self, request: &Request, transaction: &Transaction, number: u8, step: &Step) -> Result<(), Refusal> {
         let by = known(request.by.as_ref());
+        let is_stated = |hold: &RequestId| {
+            let mut earlier = transaction.steps[..number.into()].iter();
+            earlier.any(|step| matches!(step, Step::Hold { id, .. } | Step::Adjust { hold: id, .. } if id == hold))
+        };
         match step {
             Step::Transfer(leg) => self.pay(&[(leg.from.as_str(), leg.to.as_str(), leg.amount)])?,
             Step::ForcedTransfer(leg) => self.force(leg.from.as_str(), leg.to.as_str(), leg.amount)?,
             Step::Open { account, asset, overdraft } => self.open(account.as_str(), *asset, *overdraft)?,
             Step::Draw { from, to, amount, .. } => self.draw(&request.id, number, from, to.as_str(), *amount)?,
-            Step::Hold { id, leg, timeout_ms, four_eyes } => {
-                if !self.ids.insert(id.to_string()) {
+            Step::Hold { id, from, to, amount, timeout_ms, four_eyes, .. } => {
+                if !self.ids.insert(id.to_string()) && *id != request.id {
                     return Err("hold_id_taken");
                 }
-                let transfer = (leg.from.as_str(), leg.to.as_str(), leg.amount);
-                self.place_hold(by, id.as_str(), transfer, *timeout_ms, *four_eyes)?;
+                let from: Vec<_> = from.iter().map(Account::as_str).collect();
+                self.place_hold(by, id.as_str(), (&from, to.as_str(), *amount), *timeout_ms, *four_eyes)?;
+                if from.len() > 1 {
+                    self.record_shares(number, 0, id.as_str(), &self.parts_held(id.as_str()));
+                }
             }
             Step::Post { hold, amount, .. } => {
                 self.post(by, (request.id.to_string(), number, 0), hold.as_str(), *amount)?;
-                self.record_hold(number, 0, hold, *amount);
+                let shares = self.last_capture(hold);
+                self.record_shares(number, 0, hold.as_str(), &shares);
+                if is_stated(hold) {
+                    self.record_releases(number, hold.as_str(), &self.parts_held(hold.as_str()), &shares);
+                }
             }
             Step::PartialPost { hold, amount, .. } => {
                 self.post_part(by, (request.id.to_string(), number, 0), hold.as_str(), *amount)?;
-                self.record_hold(number, self.holds[hold.as_str()].ended.is_some().into(), hold, Some(*amount));
+                let has_ended = self.holds[hold.as_str()].ended.is_some();
+                self.record_shares(number, has_ended.into(), hold.as_str(), &self.last_capture(hold));
             }
             Step::Adjust { hold, amount, timeout_ms } => {
+                let before = self.parts_held(hold.as_str());
                 self.adjust(hold.as_str(), *amount, *timeout_ms)?;
-                self.record_hold(number, 0, hold, None);
+                let after = self.parts_held(hold.as_str());
+                self.record_shares(number, 0, hold.as_str(), &after);
+                if is_stated(hold) {
+                    self.record_releases(number, hold.as_str(), &before, &after);
+                }
             }
             Step::Void { hold } => {
                 self.void(hold.as_str())?;
-                self.record_hold(number, 0, hold, None);
+                self.record_shares(number, 0, hold.as_str(), &self.parts_held(hold.as_str()));
             }
             Step::Refund { request, step, amount, force, .. } => {
                 let parts = self.refunded_parts(transaction, request, *step)?;
@@ -120,10 +138,8 @@ impl Model {
         if taken > BALANCE_MAX { Err("balance_overflow") } else { Ok(()) }
     }
 
-    /// Records an effect between a hold's accounts: of `amount`, or else of the hold's.
-    fn record_hold(&mut self, step: u8, part: u8, id: &RequestId, amount: Option<Money>) {
-        let hold = self.holds[id.as_str()].clone();
-        self.record(step, part, &hold.from, &hold.to, amount.unwrap_or(hold.amount));
+    fn last_capture(&self, hold: &RequestId) -> Vec<u64> {
+        self.holds[hold.as_str()].captures.last().expect("it has just been captured").shares.clone()
     }
 
     pub(super) fn record(&mut self, step: u8, part: u8, from: &str, to: &str, amount: Money) {

@@ -1,10 +1,10 @@
 //! What a client does next.
 
-use raftbank_ledger::{LEVEL_MIN, Request, WALLET_LEVEL};
+use raftbank_ledger::{LEVEL_MIN, Request, SOURCES_LEVEL, WALLET_LEVEL};
 
 use super::{Task, Unresolved};
 use crate::history::Fate;
-use crate::simulators::cluster::{World, level2, level3, requests};
+use crate::simulators::cluster::{World, level2, level3, level6, requests};
 
 impl World {
     pub(super) fn next_task(&mut self, at: usize) -> Task {
@@ -28,8 +28,10 @@ impl World {
             }
             let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
             let other = requests::write(&mut self.kernel.rng, prefix, old.parse().unwrap_or(0), None);
-            if let Some(id) =
-                request.transaction().filter(|_| is_committed(&fate)).and_then(|all| all.hold_ids().next())
+            if let Some(id) = request
+                .transaction()
+                .filter(|_| is_committed(&fate))
+                .and_then(|all| all.hold_ids().find(|id| **id != request.id))
             {
                 return Task::Reuse(Request { id: id.clone(), ..other });
             }
@@ -54,7 +56,11 @@ impl World {
         let request = if level > LEVEL_MIN {
             let with_refused = rng.chance(100);
             let old = recorded.iter().filter(|(_, is_committed)| with_refused || *is_committed).map(|(old, _)| old);
-            let write = if level == WALLET_LEVEL { level3::write } else { level2::write };
+            let write = match level {
+                SOURCES_LEVEL => level6::write,
+                WALLET_LEVEL => level3::write,
+                _ => level2::write,
+            };
             write(rng, &prefix, number, &old.collect::<Vec<_>>())
         } else {
             requests::write(rng, &prefix, number, old)
@@ -76,11 +82,12 @@ impl World {
         }
         let process = self.machine(self.clients[at].home).process.as_ref();
         let weights = match process.map_or(LEVEL_MIN, |process| process.node.state().level()) {
-            LEVEL_MIN => [97, 2, 1],
-            WALLET_LEVEL.. => [35, 30, 35],
-            _ => [45, 45, 10],
+            LEVEL_MIN => [97, 2, 1, 0],
+            SOURCES_LEVEL.. => [30, 22, 26, 22],
+            WALLET_LEVEL.. => [34, 29, 34, 3],
+            _ => [45, 45, 10, 0],
         };
-        LEVEL_MIN + self.kernel.rng.weighted(&weights) as u32
+        [LEVEL_MIN, LEVEL_MIN + 1, WALLET_LEVEL, SOURCES_LEVEL][self.kernel.rng.weighted(&weights)]
     }
 }
 

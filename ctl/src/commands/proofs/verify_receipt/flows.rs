@@ -27,12 +27,12 @@ pub fn of_kind(movements: &[MovementRecord], is_wanted: fn(LineKind) -> bool) ->
     movements.iter().filter(|movement| is_wanted(movement.kind)).map(Flow::from).collect()
 }
 
-/// The holds that these movements create or adjust and do not end, each with the amount that is left.
+/// The holds that these movements create or adjust and do not end, with what is left of each payer's part.
 pub fn still_held(movements: &[MovementRecord]) -> Vec<Flow<'_>> {
     let mut holds = BTreeMap::new();
     for movement in movements {
-        let id = movement.hold.as_ref();
         let flow = Flow::from(movement);
+        let id = (movement.hold.as_ref(), flow.from);
         match flow.kind {
             LineKind::Hold | LineKind::Adjust => _ = holds.insert(id, flow),
             LineKind::Capture | LineKind::Void => _ = holds.remove(&id),
@@ -40,7 +40,7 @@ pub fn still_held(movements: &[MovementRecord]) -> Vec<Flow<'_>> {
             _ => {}
         }
     }
-    holds.into_values().collect()
+    holds.into_values().filter(|held| held.units > 0).collect()
 }
 
 /// By how much these payments change each account's balance.

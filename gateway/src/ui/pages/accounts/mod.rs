@@ -13,7 +13,7 @@ use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::AccountQuery;
 use raftbank_client::ledger::Totals;
-use raftbank_client::{AccountPage, Consistency};
+use raftbank_client::{AccountPage, Consistency, balance_range};
 use serde::Deserialize;
 
 use crate::app::App;
@@ -32,6 +32,12 @@ struct AccountsParams {
     /// A part of the name.
     #[serde(default)]
     find: String,
+    /// The lowest balance.
+    #[serde(default)]
+    min_balance: String,
+    /// The highest balance.
+    #[serde(default)]
+    max_balance: String,
     /// The cursor: the last name on the previous page.
     #[serde(default)]
     after: String,
@@ -49,29 +55,47 @@ pub fn router() -> Router<Arc<App>> {
 async fn list(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Params(AccountsParams { find, after }): Params<AccountsParams>,
+    Params(AccountsParams { find, min_balance, max_balance, after }): Params<AccountsParams>,
 ) -> Result<Markup, Problem> {
     let rights = &visitor.caller.token.rights;
-    let query = AccountQuery { after, contains: find.trim().to_owned(), limit: ROWS_MAX, ..AccountQuery::default() };
-    let found = app.accounts(query.clone(), rights).await?;
-    let totals = totals(&visitor, query, &found).await?;
+    let [min, max] = [&min_balance, &max_balance].map(|text| Some(text.trim()).filter(|text| !text.is_empty()));
+    let rows = match balance_range(min, max) {
+        Ok(balances) => {
+            let contains = find.trim().to_owned();
+            let query = AccountQuery { after, contains, balances, limit: ROWS_MAX, ..AccountQuery::default() };
+            let filter = [("find", &*find), ("min_balance", &min_balance), ("max_balance", &max_balance)];
+            rows(&app, &visitor, query, &filter).await?
+        }
+        Err(error) => html! { p.says.bad role="alert" { (error.message) "." } },
+    };
     let body = html! {
         section.card {
             form.inline {
                 label { "Name contains" input name="find" value=(find); }
+                label { "Balance at least" input name="min_balance" value=(min_balance); }
+                label { "Balance at most" input name="max_balance" value=(max_balance); }
                 button { "Filter" }
                 @if rights.may_open() { a.button href="/open" { "Open an account" } }
             }
-            @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (totals) (table(&visitor, &found)) }
-            @if let Some((last, _)) = found.rows.last() && found.more > 0 {
-                p {
-                    a href=(url("/accounts", &[("find", &find), ("after", last.as_str())])) { "Next" }
-                    " (" (grouped(&found.more.to_string())) " more)"
-                }
-            }
+            (rows)
         }
     };
     Ok(page(&visitor, "/accounts", "Accounts", &body))
+}
+
+/// One page of accounts, with a link to the next that repeats the `filter`.
+async fn rows(app: &App, visitor: &Visitor, query: AccountQuery, filter: &[(&str, &str)]) -> Result<Markup, Problem> {
+    let found = app.accounts(query.clone(), &visitor.caller.token.rights).await?;
+    let totals = totals(visitor, query, &found).await?;
+    Ok(html! {
+        @if found.rows.is_empty() { p.faint { "No matching accounts." } } @else { (totals) (table(visitor, &found)) }
+        @if let Some((last, _)) = found.rows.last() && found.more > 0 {
+            p {
+                a href=(url("/accounts", &[filter, &[("after", last.as_str())]].concat())) { "Next" }
+                " (" (grouped(&found.more.to_string())) " more)"
+            }
+        }
+    })
 }
 
 /// The total of the accounts that match a query, on this page and all others.

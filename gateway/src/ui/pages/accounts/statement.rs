@@ -7,7 +7,7 @@ use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, Refusal, RequestId};
+use raftbank_client::ledger::{Account, Asset, Day, LineKind, Outcome, Pending, PendingStatus, Refusal, RequestId};
 use raftbank_client::payment::State;
 use raftbank_client::{AccountSummary, ApiError, Calendar, Culprit, Posting, Span, StatementHeader, account as name};
 use serde::Deserialize;
@@ -121,7 +121,7 @@ pub async fn sections(visitor: &Visitor, account: &Account, params: &StatementPa
     } else {
         html! {}
     };
-    let rows = rows(visitor, header.asset, range, &postings).await?;
+    let rows = rows(visitor, &header.account, header.asset, range, &postings).await?;
     let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
     let chart = first.map(|first| balance_chart::draw(&header, &chart, first, end));
     let navigation = Navigation::new(&params.name, range);
@@ -241,12 +241,18 @@ async fn oldest_rows(visitor: &Visitor, account: &Account, range: Range) -> Resu
     let all = url("/account", &[("name", account.as_str()), ("from", &from), ("to", &range.last.to_string())]);
     Ok(Some(html! {
         @if header.turnover.lines > ROWS_MAX { p { a href=(all) { "Show all" } } }
-        (rows(visitor, header.asset, range, &postings).await?)
+        (rows(visitor, account, header.asset, range, &postings).await?)
     }))
 }
 
 /// A table of postings, the last one first.
-async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting]) -> Result<Markup, ApiError> {
+async fn rows(
+    visitor: &Visitor,
+    account: &Account,
+    asset: Asset,
+    range: Range,
+    postings: &[Posting],
+) -> Result<Markup, ApiError> {
     let placed = postings.iter().filter(|posting| posting.holds.is_some());
     let ids: Vec<_> = placed.map(|posting| hold_id(posting).to_string()).collect();
     let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.client().held_by_id(ids).await?.rows };
@@ -255,7 +261,8 @@ async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting
     Ok(html! { div.table { table.postings {
         thead { tr { th { "Date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
         tbody { @for posting in postings.iter().rev() { tr {
-            @let hold = posting.holds.and_then(|_| holds.get(hold_id(posting)));
+            @let part = posting.holds.and_then(|_| own_part(holds.get(hold_id(posting))?, account, posting));
+            @let hold = part.as_ref();
             td.when { time { (posting.date) } }
             td.name {
                 @if let Some(other) = &posting.counterpart { (account_between(visitor, other, range.first, range.last)) " " }
@@ -269,6 +276,19 @@ async fn rows(visitor: &Visitor, asset: Asset, range: Range, postings: &[Posting
             td.number.running { @if posting.change != 0 { (number(asset, posting.balance)) } }
         } } }
     } } })
+}
+
+/// The part of a hold that one of its postings is about. A payee has a posting for each payer.
+fn own_part(hold: &Pending, account: &Account, posting: &Posting) -> Option<Pending> {
+    let payer = if hold.to == *account { posting.counterpart.as_ref()? } else { account };
+    // A part that was lowered to nothing has been released.
+    let released = || {
+        Some(Pending {
+            status: PendingStatus::Voided,
+            ..Pending::new(payer.clone(), hold.to.clone(), posting.holds?, 0)
+        })
+    };
+    hold.visible_to(|other| other == payer).or_else(released)
 }
 
 /// The change of the balance, or else the amount that was declined or held. `hold` is the one that the posting placed,

@@ -12,7 +12,7 @@ use crate::api::write::Write;
 use crate::problem::Problem;
 use crate::rights::{Denied, Hold};
 use crate::tokens::Token;
-use crate::ui::shared::activity::parties;
+use crate::ui::shared::activity::hold_parties;
 use crate::ui::shared::amounts::{balance, money};
 use crate::ui::shared::field::{InField, Kind, Mistake};
 use crate::ui::shared::form::{self, Action, Input, Review, SEEN};
@@ -85,7 +85,7 @@ impl Subject {
         let asked_ms = placing.block.header.time_ms;
         review.holds.extend(RelatedHold::placed_by(&placing.entry, id, asked_ms));
         for related in &mut review.holds {
-            related.pending.amount = pending.amount;
+            related.pending = pending.clone();
         }
         review.details = html! {
             dt { "Hold" } dd { (request(id.as_str())) }
@@ -163,7 +163,7 @@ impl Action for Capture {
         let held = &self.0.hold.pending;
         let hint = format!("up to {}", money(held.amount));
         let fields = html! {
-            p { "Hold " (request(self.0.id.as_str())) ": " (parties(visitor, &held.from, &held.to)) }
+            p { "Hold " (request(self.0.id.as_str())) ": " (hold_parties(visitor, held)) }
             @if held.posted > 0 { p { (balance(held.amount.asset, held.posted.into())) " has already been captured." } }
             (input.field("amount", "Amount", Kind::Number).hint(&hint).or(&plain(held.amount)).required())
             label.tick {
@@ -223,7 +223,12 @@ impl Action for Void {
     }
 
     async fn load(visitor: &Visitor, input: &mut Input) -> Result<Self, Problem> {
-        Ok(Self(Subject::load(visitor, input).await?))
+        let subject = Subject::load(visitor, input).await?;
+        // The form would show amounts of accounts that the token may not see.
+        if subject.hold.pending.from.are_several() {
+            visitor.caller.token.rights.check_void(&subject.hold).map_err(|_| visitor.caller.deny(Denied::Foreign))?;
+        }
+        Ok(Self(subject))
     }
 
     fn check(&self) -> Result<(), Problem> {

@@ -16,7 +16,7 @@ use crate::api::holds::open_holds;
 use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Hold;
-use crate::ui::shared::activity::parties;
+use crate::ui::shared::activity::hold_parties;
 use crate::ui::shared::amounts::{balance, money};
 use crate::ui::shared::error_page::Params;
 use crate::ui::shared::form;
@@ -72,7 +72,7 @@ async fn list(
                     thead { tr { th { "Details" } th.number { "Amount held" } th { "Expires" } } }
                     tbody { @for (id, hold, memo) in &rows { tr {
                         td.name {
-                            (parties(&visitor, &hold.from, &hold.to))
+                            (hold_parties(&visitor, hold))
                             @if hold.not_by.is_some() { " " (badge("open", "Awaiting approval")) }
                             (note(id.as_str(), memo))
                         }
@@ -94,7 +94,11 @@ async fn approvals(
     let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
     let mut actions = Vec::new();
     for (id, hold, _) in &rows {
-        let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
+        // Rights depend on all payers, and the list has only the visible ones.
+        let hold = match visitor.caller.token.rights.sees_all() {
+            true => Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() },
+            false => visitor.caller.hold(id).await?,
+        };
         actions.push(buttons(&visitor, id, &hold, true));
     }
     let body = html! {
@@ -109,7 +113,7 @@ async fn approvals(
             article.card.approval {
                 div.name {
                     h2 { (money(hold.amount)) " " (captured(hold)) }
-                    p { (parties(&visitor, &hold.from, &hold.to)) }
+                    p { (hold_parties(&visitor, hold)) }
                     (note(id.as_str(), memo))
                     p.faint {
                         @if let Some(by) = &hold.not_by { "Requested by " (by) " · " }

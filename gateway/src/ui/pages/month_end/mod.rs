@@ -40,6 +40,8 @@ struct ReportParams {
     after: String,
     /// The turnover is of exactly this account, in place of `under`.
     account: String,
+    /// The turnover leaves out the movements to and from this account.
+    exclude: String,
     /// How the turnover's rows are grouped.
     group: String,
     /// The turnover's cursor.

@@ -25,7 +25,7 @@ use crate::api::lookup;
 use crate::api::lookup::visible_lines;
 use crate::app::App;
 use crate::problem::Problem;
-use crate::rights::{Denied, Hold};
+use crate::rights::{Denied, Hold, Rights};
 use crate::ui::shared::activity;
 use crate::ui::shared::amounts::money;
 use crate::ui::shared::error_page::Params;
@@ -85,9 +85,11 @@ impl<'a> PaymentPage<'a> {
         if is_step && lines.is_empty() {
             return Err(Denied::Id(format!("hold {id} involves only accounts that your token has no access to")));
         }
-        let holds = holds_of(payment, &lines);
+        let rights = &visitor.caller.token.rights;
+        let holds = holds_of(payment, &lines, rights);
         let progress = Progress::of(&payment.found.entry, payment.holds.clone(), payment.totals.clone());
-        let summary = Summary::of(&moved.entry, &lines, &progress, visitor.calendar.today());
+        let summary =
+            Summary::of(&moved.entry, &lines, &progress, visitor.calendar.today(), |account| rights.sees(account));
         Ok(Self { visitor, payment, id, is_step, is_stale, lines, holds, summary })
     }
 
@@ -154,7 +156,9 @@ impl<'a> PaymentPage<'a> {
 
     /// The actions on the request's hold, if it has exactly one.
     fn hold_buttons(&self) -> Markup {
-        let [(id, hold)] = &self.holds[..] else { return html! {} };
+        let [(id, _)] = &self.holds[..] else { return html! {} };
+        // Rights depend on all payers.
+        let hold = &self.payment.holds[id];
         let mut requests = self.payment.related.iter().chain([&self.payment.request]);
         let placing = requests.find(|row| row.entry.ids().any(|own| own == id));
         let author = placing.map(|row| (row.entry.request.by.as_ref(), row.time_ms));
@@ -226,13 +230,14 @@ fn explanation(operation: &Operation, lines: &[EntryLine<'_>], id: &str, histori
     }
 }
 
-/// The holds that these lines place, adjust or end, as they are now.
-fn holds_of(payment: &PaymentDetails, lines: &[EntryLine<'_>]) -> Vec<(RequestId, Pending)> {
+/// The holds that these lines place, adjust or end, as they are now and as far as they are visible.
+fn holds_of(payment: &PaymentDetails, lines: &[EntryLine<'_>], rights: &Rights) -> Vec<(RequestId, Pending)> {
     let is_named = |id: &RequestId| match &payment.hold {
         Some(hold) => hold == id && !lines.is_empty(),
         None => lines.iter().any(|line| line.refunds.is_none() && line.hold == Some(id)),
     };
-    payment.holds.iter().filter(|(id, _)| is_named(id)).map(|(id, hold)| (id.clone(), hold.clone())).collect()
+    let named = payment.holds.iter().filter(|(id, _)| is_named(id));
+    named.filter_map(|(id, hold)| Some((id.clone(), rights.visible_hold(hold)?))).collect()
 }
 
 /// The further pairs by which a search finds this request, under the holds or payments that they come from. Those that

@@ -34,7 +34,7 @@ impl Movements<'_> {
                 @for (number, step) in steps.iter().enumerate() { (self.step(number, step)) }
             }
         };
-        let is_shared = |pair: &[EntryLine<'_>]| pair[0].kind == LineKind::Draw && pair[0].step == pair[1].step;
+        let is_shared = |pair: &[EntryLine<'_>]| pair[0].kind != LineKind::Refund && pair[0].step == pair[1].step;
         (!rows.0.is_empty()).then(|| {
             html! {
                 div.table { table.stacked {
@@ -42,7 +42,7 @@ impl Movements<'_> {
                     tbody { (rows) }
                 } }
                 @if self.lines.windows(2).any(is_shared) {
-                    p.faint { "A draw empties each source before it uses the next. A refund repays the last one first." }
+                    p.faint { "Each source is used up before the next. A refund repays the last one first." }
                 }
             }
         })
@@ -66,7 +66,7 @@ impl Movements<'_> {
                     }, &html! { span.faint { (asset.code()) } }))
                 }
             },
-            Step::Draw { from, to, .. } if self.sees_all_steps() => {
+            Step::Draw { from, to, .. } | Step::Hold { from, to, .. } if self.sees_all_steps() => {
                 html! { @for (at, source) in from.iter().enumerate() {
                     @let place = (from.len() > 1).then(|| format!("Source {} of {}", at + 1, from.len()));
                     @if let Some(line) = lines.next_if(|line| *line.from == *source) { (self.line(line, place)) } @else {
@@ -121,8 +121,12 @@ impl Movements<'_> {
             (parties(self.visitor, &line.from, &line.to))
             @if !line.memo.is_empty() { span.faint { (text(line.memo)) } }
         };
-        let has_changed =
-            |hold: &Pending| hold.amount != line.amount || ![0, line.amount.amount.get()].contains(&hold.posted);
+        let has_changed = |hold: &Pending| {
+            let units = line.amount.amount.get();
+            !hold
+                .parts()
+                .any(|part| part.account == *line.from && part.amount == units && [0, units].contains(&part.posted))
+        };
         let amount = html! {
             (money(line.amount))
             @if placed.is_some_and(|(_, hold)| has_changed(hold)) { span.faint { "held at first" } }

@@ -61,7 +61,7 @@ impl Row {
         let entries: Vec<_> = requests.iter().zip(&lines).map(|(moved, lines)| (&moved.entry, &lines[..])).collect();
         let progress = read_progress(client, &entries).await?;
         let row = |(moved, lines): (&Moved, &Vec<EntryLine<'_>>)| {
-            let summary = Summary::of(&moved.entry, lines, &progress, calendar.today());
+            let summary = Summary::of(&moved.entry, lines, &progress, calendar.today(), is_shown);
             let changes = lines.iter().filter(|line| line.moved).map(|line| {
                 let [from, to] = line.accounts().map(|account| Balance::from(is_shown(account)));
                 (line.amount.asset, (to - from) * Balance::from(line.amount))

@@ -132,7 +132,7 @@ impl Scan {
             let sees = |account: &Account| rights.sees(account);
             let matcher = Matcher::new(&query).restricted(&sees);
             rows.retain_mut(|row| {
-                rights.redact_control(&mut row.entry.request);
+                rights.redact_row(row);
                 rights.sees_row(row) && matcher.matches_row(row)
             });
         }

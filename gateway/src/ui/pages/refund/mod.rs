@@ -131,7 +131,8 @@ impl Action for Refund {
 /// or else this returns a list of them.
 async fn choose_capture(visitor: &Visitor, hold: &Hold, input: &mut Input) -> Result<Option<Markup>, Problem> {
     let payment = lookup::payment(&visitor.caller, hold.id.as_str(), None).await?;
-    let history = HoldHistory::of(&payment, &hold.id, payment.holds.get(&hold.id).unwrap_or(&hold.pending));
+    let now = payment.holds.get(&hold.id).and_then(|now| visitor.caller.token.rights.visible_hold(now));
+    let history = HoldHistory::of(&payment, &hold.id, now.as_ref().unwrap_or(&hold.pending));
     let captures: Vec<_> = history.captures().map(|row| row.entry.request.id.as_str()).collect();
     match captures[..] {
         [] => {}

@@ -48,7 +48,7 @@ pub async fn already_done<A: Action>(
     is_reused: bool,
 ) -> Result<Response, Problem> {
     let mut moved = visitor.caller.client().resolved(found).await?;
-    visitor.caller.token.rights.redact_control(&mut moved.entry.request);
+    visitor.caller.token.rights.redact_row(&mut moved);
     let (label, origin) = A::origin(input);
     let own = &moved.entry.request;
     let body = html! {

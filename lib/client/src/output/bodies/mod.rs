@@ -35,7 +35,9 @@ pub use chain::{
     BlockBody, EffectBody, EntryBody, FailureBody, LegBody, LimitBody, OperationBody, OriginalBody, StepBody,
 };
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
-pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
+pub use payments::{
+    HistoryBody, HoldBody, HoldSourceBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody,
+};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
 pub use request::{
     HeldBody, HoldChangeBody, PaymentAmountBody, PaymentSummaryBody, RefundableBody, RefundedToBody, RequestBody,

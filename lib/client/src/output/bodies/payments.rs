@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{Account, Asset, Pending, RequestId};
+use raftbank_ledger::{Account, Asset, Balance, HoldPart, Pending, RequestId};
 
 use super::{code, pairs, still_held};
 use crate::{Held, Part, Payment, Posting, Report, StatementHeader, when};
@@ -146,7 +146,7 @@ bodies! {
     struct HoldBody {
         /// Id of the request that created the hold.
         id: String,
-        /// The debited account.
+        /// The debited account, or the first of its `sources`.
         from: String,
         /// The credited account.
         to: String,
@@ -165,12 +165,27 @@ bodies! {
         ;
         /// Asset code; absent if the ledger has no assets.
         asset: String,
+        /// For a hold on several accounts: the part of each, in order.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        sources: Vec<HoldSourceBody>,
         /// Creator of a four-eyes hold, who cannot post it.
         not_by: String,
         /// The metadata of the request that placed the hold, if it has any. Only in `GET /v1/holds/{id}`, and in the
         /// event that ends the hold.
         #[cfg_attr(feature = "openapi", schema(nullable = false))]
         metadata: BTreeMap<String, String>,
+    }
+
+    /// One account's part of a hold on several accounts.
+    struct HoldSourceBody {
+        /// The debited account.
+        account: String,
+        /// What is still held of it, or was when the hold ended.
+        amount: String,
+        /// What is held of it now: 0 once the hold has ended.
+        held: String,
+        /// What all captures have taken from it.
+        posted: String,
     }
 
     /// A list of holds.
@@ -286,7 +301,7 @@ impl HoldBody {
     pub fn new(id: &RequestId, pending: &Pending) -> Self {
         Self {
             id: text(id),
-            from: pending.from.to_string(),
+            from: pending.from.first().to_string(),
             to: pending.to.to_string(),
             amount: pending.amount.number(),
             held: still_held(pending),
@@ -295,9 +310,24 @@ impl HoldBody {
             expires: when::utc(pending.expires_ms),
             status: pending.status.code().to_owned(),
             asset: code(pending.amount.asset),
+            sources: HoldSourceBody::all_of(pending),
             not_by: pending.not_by.as_ref().map(ToString::to_string),
             metadata: None,
         }
+    }
+}
+
+impl HoldSourceBody {
+    /// The parts of a hold, if it has several.
+    pub fn all_of(hold: &Pending) -> Option<Vec<Self>> {
+        let asset = hold.amount.asset;
+        let body = |(part, (_, held)): (&HoldPart, (&Account, Balance))| Self {
+            account: part.account.to_string(),
+            amount: asset.show(part.amount.into()),
+            held: asset.show(held),
+            posted: asset.show(part.posted.into()),
+        };
+        hold.from.are_several().then(|| hold.from.several().iter().zip(hold.held_by_payer()).map(body).collect())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use raftbank_ledger::{Balance, RequestId, Step, Verb};
 
-use super::EntryBody;
+use super::{EntryBody, HoldSourceBody};
 use crate::{Hold, HoldChange, RefundablePart, Returned, Shown};
 
 bodies! {
@@ -112,7 +112,7 @@ bodies! {
     struct HeldBody {
         /// Id of the request that created the hold.
         id: String,
-        /// The debited account.
+        /// The debited account, or the first of its `sources`.
         from: String,
         /// The credited account.
         to: String,
@@ -139,6 +139,9 @@ bodies! {
         changes: Vec<HoldChangeBody>,
         /// True if older ones were omitted; absent otherwise.
         more_changes: bool,
+        /// For a hold on several accounts: the part of each, in order.
+        #[cfg_attr(feature = "openapi", schema(nullable = false))]
+        sources: Vec<HoldSourceBody>,
         /// Creator of a four-eyes hold, who cannot post it.
         not_by: String,
     }
@@ -206,9 +209,9 @@ impl From<&RefundablePart> for RefundableBody {
 
 /// The sum of legs that share one asset.
 fn total(steps: &[Step]) -> Option<String> {
-    let legs: Vec<_> = steps.iter().filter_map(Step::leg).collect();
-    let asset = legs.first()?.amount.asset;
-    let units = legs.iter().map(|leg| (leg.amount.asset == asset).then(|| Balance::from(leg.amount)));
+    let amounts: Vec<_> = steps.iter().filter_map(Step::terms).map(|(.., amount)| amount).collect();
+    let asset = amounts.first()?.asset;
+    let units = amounts.iter().map(|amount| (amount.asset == asset).then(|| Balance::from(*amount)));
     Some(asset.show(units.sum::<Option<Balance>>()?))
 }
 
@@ -217,7 +220,7 @@ impl From<&Hold> for HeldBody {
         let (ended_height, ended_ms) = ended.unzip();
         Self {
             id: id.to_string(),
-            from: pending.from.to_string(),
+            from: pending.from.first().to_string(),
             to: pending.to.to_string(),
             amount: pending.amount.number(),
             held: super::still_held(pending),
@@ -230,13 +233,14 @@ impl From<&Hold> for HeldBody {
             ended_ms,
             changes: (!changes.is_empty()).then(|| changes.iter().map(HoldChangeBody::from).collect()),
             more_changes: has_more_changes.then_some(true),
+            sources: HoldSourceBody::all_of(pending),
             not_by: pending.not_by.as_ref().map(ToString::to_string),
         }
     }
 }
 
 impl From<&HoldChange> for HoldChangeBody {
-    fn from(HoldChange { id, kind, amount, expires_ms, height, time_ms }: &HoldChange) -> Self {
+    fn from(HoldChange { id, kind, amount, expires_ms, height, time_ms, .. }: &HoldChange) -> Self {
         Self {
             id: id.to_string(),
             op: if kind.captures() { "post" } else { "adjust" }.to_owned(),

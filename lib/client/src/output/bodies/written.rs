@@ -26,7 +26,8 @@ bodies! {
         balances: BTreeMap<String, String>,
         /// True if nothing was recorded: this is what the write would do. The position is then that of the next block.
         dry_run: bool,
-        /// What the draws, posts, adjustments, voids and refunds did. Empty for a sweep of nothing.
+        /// What the draws, posts, adjustments, voids and refunds did, and what a hold on several accounts reserves of
+        /// each. Empty for a sweep of nothing.
         effects: Vec<EffectBody>,
         /// Remarks for people, such as that the write changes nothing.
         warnings: Vec<String>,
@@ -98,5 +99,8 @@ fn effect_bodies(entry: &Entry, effects: &[Effect]) -> Vec<EffectBody> {
         let forced = steps.get(usize::from(*step)).is_some_and(Step::is_forced).then_some(true);
         EffectBody { step: *step, part: *part, from, to, amount: amount.number(), asset, forced }
     };
-    effects.iter().map(body).collect()
+    // A caller who adds up the effects of a capture must get what was paid.
+    let is_release =
+        |effect: &Effect| steps.get(usize::from(effect.step)).is_some_and(|step| effect.is_release_by(step));
+    effects.iter().filter(|effect| !is_release(effect)).map(body).collect()
 }

@@ -132,7 +132,7 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
     let mut postings = Vec::new();
     for moved in &requests(model, view, Some(name), blocks_of(span)).0 {
         post(name, moved, |posting| {
-            let date = if posting.change == 0 { model.block_day(moved) } else { posting.date };
+            let date = if posting.change == 0 { model.unmoved_day(moved) } else { posting.date };
             postings.extend(has_day(span, date).then_some(Posting { date, ..posting }));
         });
     }

@@ -4,7 +4,7 @@ mod wallet;
 
 use raftbank_ledger::{
     Account, Amount, Asset, Author, Day, Genesis, GenesisAccount, Leg, MemberChange, MemberKey, Metadata, Money,
-    Operation, Original, Request, RequestId, Step, Transaction,
+    Operation, Original, Request, RequestId, SOURCES_LEVEL, Step, Transaction,
 };
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -28,7 +28,8 @@ pub struct Random {
 }
 
 impl Random {
-    /// Odd seeds have several assets. Seeds 0 and 1 use feature level 1, seeds 2 and 3 level 2, later ones level 3.
+    /// Odd seeds have several assets. Seeds 0 and 1 use feature level 1, seeds 2 and 3 level 2, seed 4 level 3,
+    /// and later ones level 6.
     pub fn new(seed: u64) -> Self {
         let assets = match seed % 2 {
             0 => vec![Asset::NONE],
@@ -40,7 +41,7 @@ impl Random {
             assets,
             sent: Vec::new(),
             wallet_holds: Vec::new(),
-            level: 1 + (seed / 2).min(2) as u32,
+            level: if seed < 5 { 1 + (seed / 2) as u32 } else { SOURCES_LEVEL },
         }
     }
 
@@ -148,12 +149,7 @@ impl Random {
         for _ in 0..self.pick(&[1, 1, 2, 3]) {
             let memo = String::new();
             let step = match self.below(8) {
-                0..=1 => Step::Hold {
-                    id: self.step_hold(),
-                    leg: self.leg(),
-                    timeout_ms: self.pick(&[1, 3 * DAY, 90 * DAY]),
-                    four_eyes: false,
-                },
+                0..=1 => Step::hold(self.step_hold(), self.leg(), self.pick(&[1, 3 * DAY, 90 * DAY]), false),
                 2 => Step::Post { hold: self.hold(), amount: None, memo },
                 3 if self.one_in(2) => Step::Void { hold: self.hold() },
                 4..=5 => {

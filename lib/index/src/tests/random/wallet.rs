@@ -1,7 +1,9 @@
-//! The requests of feature level 3: draws, holds that change, forced and open steps, annotations and limits.
+//! The requests of feature level 3: draws, holds that change, forced and open steps, annotations and limits. Level 6
+//! adds holds on several accounts.
 
 use raftbank_ledger::{
-    Account, AmountLimit, Leg, LineKind, Metadata, Operation, Original, Request, RequestId, Step, Transaction,
+    Account, AmountLimit, Leg, LineKind, Metadata, Operation, Original, Request, RequestId, SOURCES_LEVEL, Step,
+    Transaction,
 };
 
 use super::Random;
@@ -13,15 +15,23 @@ impl Random {
         let asset = self.assets[0];
         let memo = String::new;
         let mut originals = Vec::new();
-        let steps = match self.below(20) {
+        let steps = match self.below(if self.level >= SOURCES_LEVEL { 26 } else { 20 }) {
             0..=1 => {
                 let hold = id(&format!("w{}", self.sent.len()));
                 let from = self.pick(&[account("a"), Account::world(asset)]);
                 self.wallet_holds.push(hold.clone());
                 let leg = Leg { from, to: account("b"), amount: self.money(asset, 40), memo: "stay".to_owned() };
                 let timeout_ms = self.pick(&[3 * DAY, 90 * DAY]);
-                vec![Step::Hold { id: hold, leg, timeout_ms, four_eyes: false }]
+                vec![Step::hold(hold, leg, timeout_ms, false)]
             }
+            20..=21 | 24 => return Some(self.hold_on_several()),
+            22 => vec![Step::Post {
+                hold: self.wallet_hold(),
+                amount: self.one_in(2).then(|| self.money(asset, 20)),
+                memo: memo(),
+            }],
+            23 if self.one_in(3) => vec![Step::Void { hold: self.wallet_hold() }],
+            23 => vec![Step::PartialPost { hold: self.wallet_hold(), amount: self.money(asset, 25), memo: memo() }],
             2..=5 => vec![Step::PartialPost { hold: self.wallet_hold(), amount: self.money(asset, 5), memo: memo() }],
             6..=7 => {
                 let hold = self.wallet_hold();
@@ -80,6 +90,32 @@ impl Random {
         let among = if self.one_in(4) { self.wallet_holds.len() } else { self.wallet_holds.len().min(2) };
         let age = self.below(among as u64) as usize;
         self.wallet_holds[self.wallet_holds.len() - 1 - age].clone()
+    }
+
+    /// It may have the id of its request. A payment before it leaves little in the first account.
+    fn hold_on_several(&mut self) -> Operation {
+        let asset = self.assets[0];
+        let is_lone = self.one_in(2);
+        let hold = id(&format!("{}{}", if is_lone { "r" } else { "w" }, self.sent.len()));
+        self.wallet_holds.push(hold.clone());
+        let mut from: Vec<_> =
+            self.pick(&[&["ab", "a"][..], &["abc", "ab", "a"], &["ab"]]).iter().copied().map(account).collect();
+        from.extend((from.len() == 1 || self.one_in(2)).then(|| Account::world(asset)));
+        let top_up =
+            Leg { from: Account::world(asset), to: account("ab"), amount: self.money(asset, 6), memo: String::new() };
+        let amount = self.money(asset, 50);
+        let timeout_ms = self.pick(&[3 * DAY, 90 * DAY]);
+        let hold = Step::Hold {
+            id: hold,
+            from,
+            to: account("b"),
+            amount,
+            memo: "call".to_owned(),
+            timeout_ms,
+            four_eyes: false,
+        };
+        let steps = if is_lone { vec![hold] } else { vec![Step::Transfer(top_up), hold] };
+        Operation::Transaction(Box::new(Transaction::new(steps, Vec::new())))
     }
 
     fn draw(&mut self) -> Step {

@@ -117,7 +117,7 @@ impl Replay {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));
             }
             let record = IdRecord::of_hold_step(block.header.height, index);
-            for id in entry.hold_ids() {
+            for id in entry.other_ids() {
                 let is_new = self.0.ledger.ids.insert(id, record.clone());
                 if !is_new {
                     return Err(Violation::IdTwice(id.to_string()));

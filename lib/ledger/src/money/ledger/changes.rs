@@ -119,10 +119,12 @@ impl Changes {
         let values = self.values.iter().map(|(key, value)| size_of::<[Vec<u8>; 2]>() + key.len() + value.len());
         let refunds = self.refunds.values().map(|total| {
             let covered = total.covered.as_deref().map_or(0, size_of_val);
-            size_of::<(RequestId, Returned)>() + size_of_val(&total.parts[..]) + size_of_val(&total.drawn[..]) + covered
+            let lists = size_of_val(&total.parts[..]) + size_of_val(&total.drawn[..]) + size_of_val(&total.repaid[..]);
+            size_of::<(RequestId, Returned)>() + lists + covered
         });
-        let trees = values.chain(refunds).sum::<usize>()
-            + self.holds.rows.len() * size_of::<(RequestId, Pending)>()
+        let holds =
+            self.holds.rows.values().map(|hold| size_of::<(RequestId, Pending)>() + size_of_val(hold.from.several()));
+        let trees = values.chain(refunds).chain(holds).sum::<usize>()
             + (self.holds.held.len() + self.controls.frozen.len()) * size_of::<(Account, Balance)>();
         // The nodes of a B-tree may be half empty.
         size_of::<Self>()
@@ -287,8 +289,8 @@ impl Ledger {
         }
         for (id, hold) in &changes.holds.rows {
             let follows = |before: &Pending| {
-                (&before.from, &before.to, before.amount.asset, &before.not_by)
-                    == (&hold.from, &hold.to, hold.amount.asset, &hold.not_by)
+                before.accounts().eq(hold.accounts())
+                    && (before.amount.asset, &before.not_by) == (hold.amount.asset, &hold.not_by)
                     && before.is_open()
                     && before.posted <= hold.posted
             };

@@ -44,14 +44,11 @@ impl Overlay<'_> {
             Operation::Debit { account, amount, .. } => self.cash(account, *amount, false),
             Operation::Put { key, value } => self.put(request, key, value),
             Operation::Linked { legs } => self.linked(legs),
-            Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => self.place_hold(
-                request,
-                &request.id,
-                Pending::new(from.clone(), to.clone(), *amount, *timeout_ms),
-                *four_eyes,
-            ),
+            Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => {
+                self.hold_single(request, Pending::new(from.clone(), to.clone(), *amount, *timeout_ms), *four_eyes)
+            }
             Operation::Post { pending, amount, .. } => self.post_single(request, pending, *amount),
-            Operation::Void { pending } => self.void(&request.id, pending),
+            Operation::Void { pending } => self.void_single(request, pending),
             Operation::Member(change) => self.change_members(change),
             Operation::Reverse { original, amount, .. } => self.refund(&request.id, original, *amount),
             Operation::Transaction(transaction) => self.transaction(request, transaction),

@@ -48,7 +48,7 @@ impl Ledger {
                 // The common case, kept short.
                 Operation::Transfer { .. } => {}
                 Operation::Transaction(all) => {
-                    for id in all.hold_ids().chain(self.references(request)) {
+                    for id in all.hold_ids().filter(|id| **id != request.id).chain(self.references(request)) {
                         each(id);
                     }
                 }

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use arrayvec::ArrayVec;
+
 use super::Executed;
 use crate::chain::archive::Fetched;
 use crate::money::amount::Balance;
 use crate::money::holds::{EXPIRED_PER_BLOCK, HoldChanges, Pending, PendingStatus, Pendings};
 use crate::money::outcome::Refusal;
+use crate::money::request::SOURCES_MAX;
 use crate::names::{Account, RequestId};
 
-/// The overlay's entries for one hold and its payer, saved before a step that may be rolled back.
+/// One of the overlay's entries, saved before a step that may be rolled back.
 #[derive(Debug)]
-pub(super) struct HoldUndo {
-    row: (RequestId, Option<Pending>),
-    held: (Account, Option<Balance>),
+pub(super) enum HoldUndo {
+    Row(Box<(RequestId, Option<Pending>)>),
+    Held(Account, Option<Balance>),
 }
 
 /// A block's changes to holds, layered over the ledger and the uncommitted `parents` (oldest first). Without
@@ -35,7 +38,8 @@ impl<'a> HoldOverlay<'a> {
         let parents = parents.filter(|holds| !holds.rows.is_empty() || !holds.held.is_empty()).collect();
         let mut run = Self { base, fetched, parents, time_ms, changes: HoldChanges::default() };
         for (_, id) in run.due() {
-            run.close(&id, PendingStatus::Expired, 0, None);
+            let hold = run.get(&id).expect("a hold that is due exists").clone();
+            run.put(&id, Pending { status: PendingStatus::Expired, ..hold });
         }
         run
     }
@@ -65,20 +69,28 @@ impl<'a> HoldOverlay<'a> {
         self.changes.rows.get(id).or_else(uncommitted).or_else(|| self.base.get(id)).or_else(archived)
     }
 
-    pub fn save(&self, id: &RequestId, payer: &Account) -> HoldUndo {
+    /// What restores a hold and the held amounts of its payers.
+    pub fn save<'p>(
+        &self,
+        id: &RequestId,
+        payers: impl Iterator<Item = &'p Account>,
+    ) -> impl Iterator<Item = HoldUndo> {
         let HoldChanges { rows, held } = &self.changes;
-        HoldUndo { row: (id.clone(), rows.get(id).cloned()), held: (payer.clone(), held.get(payer).copied()) }
+        let row = HoldUndo::Row(Box::new((id.clone(), rows.get(id).cloned())));
+        payers.map(|payer| HoldUndo::Held(payer.clone(), held.get(payer).copied())).chain([row])
     }
 
-    pub fn restore(&mut self, HoldUndo { row, held }: HoldUndo) {
+    pub fn restore(&mut self, undo: HoldUndo) {
         fn reset<K: Ord, V>(map: &mut BTreeMap<K, V>, (key, value): (K, Option<V>)) {
             match value {
                 Some(value) => map.insert(key, value),
                 None => map.remove(&key),
             };
         }
-        reset(&mut self.changes.rows, row);
-        reset(&mut self.changes.held, held);
+        match undo {
+            HoldUndo::Row(row) => reset(&mut self.changes.rows, *row),
+            HoldUndo::Held(payer, held) => reset(&mut self.changes.held, (payer, held)),
+        }
     }
 
     /// Returns a hold's captured amount in minor units.
@@ -102,7 +114,9 @@ impl<'a> HoldOverlay<'a> {
     /// Places a hold. `hold.expires_ms` is its timeout, relative to the block time.
     pub fn open(&mut self, id: &RequestId, hold: Pending) {
         let expires_ms = self.time_ms.saturating_add(hold.expires_ms);
-        self.add_held(&hold.from, hold.amount.into());
+        for (payer, held) in hold.held_by_payer().filter(|(_, held)| *held > 0) {
+            self.add_held(payer, held);
+        }
         self.changes.rows.insert(id.clone(), Pending { expires_ms, ..hold });
     }
 
@@ -122,15 +136,15 @@ impl<'a> HoldOverlay<'a> {
         }
     }
 
-    /// Replaces an open hold, and updates its payer's held amount.
-    pub fn replace(&mut self, id: &RequestId, hold: Pending) {
-        self.add_held(&hold.from, hold.held() - self.get(id).map_or(0, Pending::held));
+    /// Replaces an open hold, and updates the held amounts of its payers.
+    pub fn put(&mut self, id: &RequestId, hold: Pending) {
+        let before = self.get(id).into_iter().flat_map(Pending::held_by_payer);
+        let before: ArrayVec<Balance, SOURCES_MAX> = before.map(|(_, held)| held).collect();
+        for ((payer, held), before) in hold.held_by_payer().zip(before) {
+            if held != before {
+                self.add_held(payer, held - before);
+            }
+        }
         self.changes.rows.insert(id.clone(), hold);
-    }
-
-    /// Finishes an open hold and releases its funds. `posted` is its final capture, and `by` is `None` for an expiry.
-    pub fn close(&mut self, id: &RequestId, status: PendingStatus, posted: u64, by: Option<&RequestId>) {
-        let Some(hold) = self.get(id).cloned() else { return };
-        self.replace(id, Pending { status, posted: hold.posted + posted, ended_by: by.cloned(), ..hold });
     }
 }

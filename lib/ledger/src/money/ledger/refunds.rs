@@ -94,7 +94,7 @@ impl Overlay<'_> {
             }
             // A refund of a payment's step, leg or capture counts towards all of its caps.
             for cap @ RefundCap { id, .. } in balance.caps.iter().filter(|_| units > 0) {
-                let after = Returned::after(self.take_total(id, progress), cap, units, by);
+                let after = balance.total_after(self.take_total(id, progress), cap, units, by);
                 self.refunds.insert((*id).clone(), after);
             }
         }

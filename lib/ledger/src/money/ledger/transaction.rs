@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::blame::at_fault;
 use super::hold_overlay::HoldUndo;
+use super::holds::NewHold;
 use super::{Mode, Overlay, Slot, rules};
-use crate::money::amount::{Amount, Balance};
+use crate::money::amount::Balance;
 use crate::money::asset::{Asset, Money};
 use crate::money::holds::Pending;
 use crate::money::ids::IdRecord;
@@ -23,6 +24,8 @@ pub(super) struct RunningTransaction {
     pub drawn: Vec<Drawn>,
     /// What the steps without a stated amount have moved, if the request has a limit.
     open_ended: BTreeMap<Asset, Balance>,
+    /// The holds on several accounts that steps have placed or adjusted.
+    pub stated_holds: BTreeSet<RequestId>,
     /// The originals that have matched their digests.
     pub genuine: BTreeSet<RequestId>,
     /// The refund totals that the undo log restores.
@@ -44,7 +47,7 @@ enum Attempt {
 /// The overlay's content before one change.
 pub(super) enum Undo {
     Account(usize, Slot),
-    Hold(Box<HoldUndo>),
+    Hold(HoldUndo),
     HoldId(RequestId),
     Refund(RequestId, Option<Returned>),
 }
@@ -54,16 +57,44 @@ impl RunningTransaction {
         self.effects.push(Effect { step: self.step, part, from, to, amount });
     }
 
+    /// Records what a hold reserves of each payer.
+    pub fn record_parts(&mut self, hold: &Pending) {
+        for part in hold.parts() {
+            if let Some(amount) = hold.amount.with_units(part.amount) {
+                self.record(0, part.account, hold.to.clone(), amount);
+            }
+        }
+    }
+
+    /// Records the parts of a hold of which a step has `used` nothing, if need be: see [`Effect::RELEASED`].
+    pub fn record_releases(&mut self, id: &RequestId, hold: &Pending, used: &[u64]) {
+        if !self.stated_holds.contains(id) {
+            return;
+        }
+        for (part, _) in hold.parts().zip(used).filter(|(_, units)| **units == 0) {
+            if let Some(amount) = hold.amount.with_units(part.amount) {
+                self.record(Effect::RELEASED, part.account, hold.to.clone(), amount);
+            }
+        }
+    }
+
+    /// Names the payment that a refusal would be about.
+    pub fn blame(&mut self, from: &Account, to: &Account, asset: Asset) {
+        self.attempt = Attempt::Payment(from.clone(), to.clone(), asset);
+    }
+
     /// Counts the step that has just succeeded, whose effects start at `first`, towards the request's limit.
     fn check_limit(&mut self, request: &Request, step: &Step, first: usize) -> Result<(), Refusal> {
         if request.limit.is_none() || !step.is_open_ended() {
             return Ok(());
         }
-        self.effects[first..].iter().try_for_each(|Effect { amount, .. }| {
-            let sum = self.open_ended.entry(amount.asset).or_default();
-            *sum += Balance::from(*amount);
-            rules::check_limit(request.limit.as_deref(), amount.asset, *sum)
-        })
+        self.effects[first..].iter().filter(|effect| !effect.is_release_by(step)).try_for_each(
+            |Effect { amount, .. }| {
+                let sum = self.open_ended.entry(amount.asset).or_default();
+                *sum += Balance::from(*amount);
+                rules::check_limit(request.limit.as_deref(), amount.asset, *sum)
+            },
+        )
     }
 }
 
@@ -87,6 +118,14 @@ impl Overlay<'_> {
             rules::roll_back_transaction(self, progress.undo);
             return Err(refusal);
         }
+        // Its size was checked as if every hold had one payer.
+        if progress.effects.len() > transaction.effects_expected(&parts)
+            && !request.has_room_for(progress.effects.len())
+        {
+            self.result = (Vec::new(), None);
+            rules::roll_back_transaction(self, progress.undo);
+            return Err(Refusal::TooManyEffects);
+        }
         if !progress.drawn.is_empty() {
             let total = Returned { drawn: progress.drawn, ..Returned::new(0, request.id.clone()) };
             self.refunds.insert(request.id.clone(), total);
@@ -107,37 +146,18 @@ impl Overlay<'_> {
             Step::Transfer(Leg { from, to, amount, .. }) | Step::ForcedTransfer(Leg { from, to, amount, .. }) => {
                 self.pay_step((from, to), *amount, step.is_forced(), progress)
             }
-            Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
-                self.take_hold_id(id, progress)?;
-                self.attempt(from, to, amount.asset, progress);
-                progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, from))));
-                self.place_hold(request, id, Pending::new(from.clone(), to.clone(), *amount, *timeout_ms), *four_eyes)
+            Step::Hold { id, from, to, amount, timeout_ms, four_eyes, .. } => {
+                if *id != request.id {
+                    self.take_hold_id(id, progress)?;
+                }
+                let hold = NewHold { id, from, to, amount: *amount, timeout_ms: *timeout_ms, four_eyes: *four_eyes };
+                self.hold_step(request, transaction, hold, progress)
             }
-            Step::Post { hold, amount, .. } => {
-                let Pending { from, to, amount: whole, .. } = self.open_hold(hold, *amount, progress)?;
-                self.post(request, hold, *amount)?;
-                progress.record(0, from, to, amount.unwrap_or(whole));
-                Ok(())
-            }
-            Step::Void { hold } => {
-                let Pending { from, to, amount, .. } = self.open_hold(hold, None, progress)?;
-                self.void(&request.id, hold)?;
-                progress.record(0, from, to, amount);
-                Ok(())
-            }
-            Step::PartialPost { hold, amount, .. } => {
-                let Pending { from, to, posted, .. } = self.open_hold(hold, Some(*amount), progress)?;
-                let has_ended = self.post_part(request, hold, *amount)?;
-                let offset = Amount::new(posted).ok().map(|posted| Money { amount: posted, ..*amount });
-                progress.drawn.extend(offset.map(|amount| Drawn { step: progress.step, source: 0, amount }));
-                progress.record(has_ended.into(), from, to, *amount);
-                Ok(())
-            }
+            Step::Post { hold, amount, .. } => self.post_step(request, hold, (*amount, true), progress),
+            Step::PartialPost { hold, amount, .. } => self.post_step(request, hold, (Some(*amount), false), progress),
+            Step::Void { hold } => self.void_step(request, hold, progress),
             Step::Adjust { hold, amount, timeout_ms } => {
-                let Pending { from, to, amount: held, .. } = self.open_hold(hold, *amount, progress)?;
-                self.adjust(hold, *amount, *timeout_ms)?;
-                progress.record(0, from, to, amount.unwrap_or(held));
-                Ok(())
+                self.adjust(transaction, hold, (*amount, *timeout_ms), progress)
             }
             Step::Open { account, asset, overdraft } => {
                 self.save(account, progress);
@@ -168,16 +188,9 @@ impl Overlay<'_> {
         Ok(())
     }
 
-    fn open_hold(
-        &mut self,
-        id: &RequestId,
-        amount: Option<Money>,
-        progress: &mut RunningTransaction,
-    ) -> Result<Pending, Refusal> {
-        let hold = self.holds.find(id)?;
-        self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount).asset, progress);
-        progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, &hold.from))));
-        Ok(hold)
+    /// Prepares for a change of a hold that may be undone.
+    pub(super) fn save_hold(&self, id: &RequestId, hold: &Pending, progress: &mut RunningTransaction) {
+        progress.undo.extend(self.holds.save(id, hold.from.iter()).map(Undo::Hold));
     }
 
     /// Makes one transfer of a step.
@@ -204,7 +217,7 @@ impl Overlay<'_> {
     pub(super) fn attempt(&mut self, from: &Account, to: &Account, asset: Asset, progress: &mut RunningTransaction) {
         self.save(from, progress);
         self.save(to, progress);
-        progress.attempt = Attempt::Payment(from.clone(), to.clone(), asset);
+        progress.blame(from, to, asset);
     }
 
     fn save(&mut self, account: &Account, progress: &mut RunningTransaction) {
@@ -215,7 +228,7 @@ impl Overlay<'_> {
     pub(super) fn undo(&mut self, undo: Undo) {
         match undo {
             Undo::Account(slot, before) => *self.accounts.at_mut(slot) = before,
-            Undo::Hold(before) => self.holds.restore(*before),
+            Undo::Hold(before) => self.holds.restore(before),
             Undo::HoldId(id) => _ = self.hold_ids.remove(&id),
             Undo::Refund(id, Some(before)) => _ = self.refunds.insert(id, before),
             Undo::Refund(id, None) => _ = self.refunds.remove(&id),

@@ -23,7 +23,8 @@ use crate::names::{Account, RequestId};
 /// Money that an entry moves, reserves or releases, or would have had it not been refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryLine<'a> {
-    /// The zero-based step of a transaction or leg of a linked transfer; otherwise 0. Refunds and draws can have several lines.
+    /// The zero-based step of a transaction or leg of a linked transfer; otherwise 0. A step has one line for each of
+    /// its sources or payees.
     pub step: usize,
     /// The kind of step.
     pub kind: LineKind,
@@ -37,6 +38,9 @@ pub struct EntryLine<'a> {
     pub moved: bool,
     /// Whether its step ignores the payer's funds and freeze.
     pub is_forced: bool,
+    /// Whether it stands for all the sources of a refused refund, capture, adjustment or void. It then names the last
+    /// source, and has the amount for all of them.
+    pub is_undivided: bool,
     /// The step's memo, or else that of the payment it refunds, or else that of its hold.
     pub memo: &'a str,
     /// The hold that it places, captures, adjusts or voids, or whose capture it refunds.
@@ -233,8 +237,9 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         amount: Option<Money>,
         memo: &'a str,
     ) -> Option<EntryLine<'a>> {
-        let hold = (self.holds)(id)?;
-        let accounts = borrowed(&hold.pending.from, &hold.pending.to);
+        // To a single verb, a hold on several accounts does not exist.
+        let hold = (self.holds)(id).filter(|hold| !hold.pending.from.are_several())?;
+        let accounts = borrowed(hold.pending.from.first(), &hold.pending.to);
         let amount = amount.unwrap_or(hold.pending.amount);
         Some(with_hold(self.line(0, kind, accounts, amount, memo), id, Some(hold)))
     }
@@ -266,33 +271,39 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         for (number, step) in transaction.steps.iter().enumerate() {
             let StepSummary { kind, related } = step.summary();
             let is_forced = step.is_forced();
-            if let Some(leg) = step.leg() {
-                each(EntryLine { hold: related, is_forced, ..self.leg(number, kind, leg) });
-            }
-            // The last source is the one that must make up the amount.
-            if let Step::Draw { from, to, amount: Some(amount), memo } = step
+            if let Some((from, to, amount)) = step.terms() {
+                let line = self.line(number, kind, borrowed(from, to), amount, step.memo());
+                each(EntryLine { hold: related, is_forced, ..line });
+            } else if let Step::Draw { from, to, amount: Some(amount), memo } | Step::Hold { from, to, amount, memo, .. } =
+                step
+                // The last source is the one that must make up the amount.
                 && let Some(last) = from.last().filter(|_| !self.is_committed)
             {
-                each(self.line(number, kind, borrowed(last, to), *amount, memo));
+                each(EntryLine { hold: related, ..self.line(number, kind, borrowed(last, to), *amount, memo) });
             }
             if let Some(parts) = &refused_parts {
                 self.refused_step(transaction, parts, &placed, number, &mut each);
             }
-            while let Some(Effect { part, from, to, amount, .. }) =
+            while let Some(effect @ Effect { part, from, to, amount, .. }) =
                 effects.next_if(|effect| usize::from(effect.step) == number)
             {
-                let kind = if kind == LineKind::PartialCapture && *part == 1 { LineKind::Capture } else { kind };
+                let kind = match kind {
+                    LineKind::PartialCapture if *part == 1 => LineKind::Capture,
+                    _ if effect.is_release_by(step) => LineKind::Void,
+                    kind => kind,
+                };
                 let line = EntryLine { is_forced, ..self.line(number, kind, borrowed(from, to), *amount, step.memo()) };
                 let line = match related {
                     Some(id) if kind == LineKind::Refund => {
                         self.with_payment(line, id, transaction.original(id), usize::from(*part))
                     }
+                    Some(id) if kind == LineKind::Hold => EntryLine { hold: Some(id), ..line },
                     Some(id) => with_hold(line, id, (self.holds)(id)),
                     None => line,
                 };
                 // A hold that the transaction itself places needs no lookup.
                 let own_hold = line.hold.filter(|_| line.memo.is_empty()).and_then(|id| placed.get(id).copied());
-                each(line.or_memo(own_hold.map_or("", |leg| &leg.memo)));
+                each(line.or_memo(own_hold.map_or("", Step::memo)));
             }
         }
     }
@@ -348,6 +359,7 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
             amount,
             moved: self.is_committed && kind.moves_money(),
             is_forced: false,
+            is_undivided: false,
             memo,
             hold: None,
             refunds: None,

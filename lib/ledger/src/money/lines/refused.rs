@@ -10,7 +10,7 @@ use super::{EntryLine, HoldRef, Interpreter, LineKind, borrowed, with_hold};
 use crate::chain::block::Entry;
 use crate::money::asset::Money;
 use crate::money::outcome::Outcome;
-use crate::money::request::{Leg, Operation, Refundable, RefundedParts, Request, Step, Transaction};
+use crate::money::request::{Operation, Refundable, RefundedParts, Request, Step, Transaction};
 use crate::names::{Account, RequestId};
 
 impl Entry {
@@ -18,12 +18,6 @@ impl Entry {
     /// refund has one line, to the last source, which is repaid first; that of a sweep may have no amount, and so none.
     pub fn refused_refund_parties(&self) -> impl Iterator<Item = (usize, &Account)> {
         refund_parties(&self.request, self.outcome).into_iter()
-    }
-
-    /// Whether a line is the refused refund of a draw from several sources, which has the amount for all of them.
-    pub fn is_undivided_refund(&self, line: &EntryLine<'_>) -> bool {
-        let paid = || paid_step(refused(&self.request, self.outcome)?, line.refunds?, line.refunded_step?);
-        matches!(paid(), Some(Step::Draw { from, .. }) if from.len() > 1)
     }
 }
 
@@ -59,7 +53,7 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         &self,
         transaction: &'a Transaction,
         refunded: &RefundedParts<'a>,
-        placed: &BTreeMap<&'a RequestId, &'a Leg>,
+        placed: &BTreeMap<&'a RequestId, &'a Step>,
         number: usize,
         each: &mut dyn FnMut(EntryLine<'a>),
     ) {
@@ -69,17 +63,23 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
         for (position, part, amount) in requested(transaction, refunded, step) {
             let own = part.hold().and_then(|hold| placed.get(hold).copied());
             let hold = part.hold().filter(|_| own.is_none()).and_then(&self.holds);
-            let ((payer, payee), whole) = match (part, own, hold) {
-                (Refundable::Moved { from, to, amount, .. }, ..) => ((Cow::Owned(from), Cow::Owned(to)), Some(amount)),
-                // The payee stands in for sources that were redacted.
-                (Refundable::Drawn { from, to, .. }, ..) => (borrowed(from.last().unwrap_or(to), to), None),
-                (_, Some(leg), _) => (borrowed(&leg.from, &leg.to), Some(leg.amount)),
-                (.., Some(HoldRef { pending, .. })) => (borrowed(&pending.from, &pending.to), Some(pending.amount)),
+            // The payee stands in for sources that were redacted.
+            let last = |from: &'a [Account], to: &'a Account| borrowed(from.last().unwrap_or(to), to);
+            let ((payer, payee), whole, is_undivided) = match (part, own, hold) {
+                (Refundable::Moved { from, to, amount, .. }, ..) => {
+                    ((Cow::Owned(from), Cow::Owned(to)), Some(amount), false)
+                }
+                (Refundable::Drawn { from, to, .. }, ..) => (last(from, to), None, from.len() > 1),
+                (_, Some(Step::Hold { from, to, amount, .. }), _) => (last(from, to), Some(*amount), from.len() > 1),
+                (.., Some(HoldRef { pending, .. })) => {
+                    (borrowed(pending.from.last(), &pending.to), Some(pending.amount), pending.from.are_several())
+                }
                 _ => continue,
             };
             let Some(amount) = amount.or(whole) else { continue };
             let line = |parties| EntryLine {
                 is_forced: step.is_forced(),
+                is_undivided,
                 ..self.line(number, kind, parties, amount, step.memo())
             };
             let line = match kind {
@@ -89,7 +89,7 @@ impl<'a, H: Fn(&RequestId) -> Option<HoldRef<'a>>> Interpreter<H> {
                 _ => with_hold(line((payer, payee)), id, hold),
             };
             // A search by a payment's metadata does not find refused steps, and programs may rely on that.
-            each(EntryLine { inherited: [None; 3], ..line.or_memo(own.map_or("", |leg| &leg.memo)) });
+            each(EntryLine { inherited: [None; 3], ..line.or_memo(own.map_or("", Step::memo)) });
         }
     }
 }

@@ -3,8 +3,9 @@
 use crate::chain::block::Entry;
 use crate::money::holds::Pending;
 use crate::money::outcome::Outcome;
-use crate::money::request::{Metadata, Operation};
-use crate::names::RequestId;
+use crate::money::payers::Payers;
+use crate::money::request::{Metadata, Step};
+use crate::names::{Account, RequestId};
 
 /// A hold with the texts that its capture, void and refunds inherit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,10 +42,22 @@ impl RelatedHold {
     /// The hold `id` as `entry` placed it, in a block with this time. `None` if the entry placed no such hold.
     pub fn placed_by(entry: &Entry, id: &RequestId, time_ms: u64) -> Option<Self> {
         let request = &entry.request;
-        let placed = request.placed_hold(id).filter(|_| entry.outcome == Outcome::Committed)?;
-        let Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } = placed else { return None };
-        let pending = Pending::new(from, to, amount, time_ms.saturating_add(timeout_ms));
-        let pending = Pending { not_by: request.by.clone().filter(|_| four_eyes), ..pending };
+        if entry.outcome != Outcome::Committed {
+            return None;
+        }
+        let steps = request.steps();
+        let number = steps.iter().position(|step| matches!(step, Step::Hold { id: own, .. } if own == id))?;
+        let Step::Hold { from, to, amount, memo, timeout_ms, four_eyes, .. } = &steps[number] else { return None };
+        let effects = request.transaction().map_or(&[][..], |transaction| transaction.effects_of(number));
+        let share = |payer: &Account| effects.iter().find(|effect| effect.from == *payer);
+        let shares: Vec<_> =
+            from.iter().map(|payer| share(payer).map_or(0, |effect| effect.amount.amount.get())).collect();
+        // A redacted step may have lost all of its sources.
+        from.first()?;
+        let pending =
+            Pending::of_payers(Payers::new(from, &shares), to.clone(), *amount, time_ms.saturating_add(*timeout_ms));
+        let pending = Pending { not_by: request.by.clone().filter(|_| *four_eyes), ..pending };
+        let memo = memo.clone();
         Some(Self { memo, metadata: request.metadata.clone(), ..Self::new(id.clone(), pending) })
     }
 

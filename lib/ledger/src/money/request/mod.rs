@@ -147,16 +147,12 @@ impl Request {
         }
     }
 
-    /// Returns the hold `id` that this request places, as a standalone operation.
-    pub fn placed_hold(&self, id: &RequestId) -> Option<Operation> {
+    /// Whether it places the hold `id` if it commits.
+    pub fn places_hold(&self, id: &RequestId) -> bool {
         match &self.operation {
-            Operation::Pending { .. } if self.id == *id => Some(self.operation.clone()),
-            Operation::Transaction(transaction) => transaction
-                .steps
-                .iter()
-                .find(|step| matches!(step, Step::Hold { id: own, .. } if own == id))?
-                .operation(),
-            _ => None,
+            Operation::Pending { .. } => self.id == *id,
+            Operation::Transaction(transaction) => transaction.hold_ids().any(|own| own == id),
+            _ => false,
         }
     }
 

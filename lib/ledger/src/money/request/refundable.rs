@@ -8,6 +8,7 @@ use crate::money::amount::Amount;
 use crate::money::asset::{Asset, Money};
 use crate::money::holds::Pending;
 use crate::money::lines::LineKind;
+use crate::money::payers::{Shares, in_order};
 use crate::money::refunds::Returned;
 use crate::names::{Account, RequestId};
 
@@ -48,8 +49,8 @@ pub enum Refundable<'a> {
 /// Who paid what in one refundable part, and the totals that bound its refunds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefundBalance<'a> {
-    /// The payers and their amounts in minor units, in order of payment. Only a draw has several. The amount is 0 for a
-    /// hold without captures.
+    /// The payers and their amounts in minor units, in order of payment. A hold lists all of its payers, even
+    /// those that paid nothing.
     pub paid: Vec<(Account, u64)>,
     /// The original payee.
     pub payee: Account,
@@ -61,6 +62,8 @@ pub struct RefundBalance<'a> {
     pub left: u64,
     /// For one of several captures that refunds by the hold's id have reduced: the latest such refund of the hold.
     pub reduced_by: Option<RequestId>,
+    /// For a hold on several accounts: what all of its captures took from each payer, less what that got back.
+    unrepaid: Shares,
 }
 
 /// A refund total, and the amount that it must not exceed.
@@ -91,9 +94,13 @@ impl<'a> Refundable<'a> {
         if let Self::Hold(hold) | Self::PartialCapture { hold, .. } = self { Some(hold) } else { None }
     }
 
-    /// The most accounts that its refund repays.
-    pub(super) fn payers(&self) -> usize {
-        if let Self::Drawn { from, .. } = self { from.len() } else { 1 }
+    /// The most accounts that its refund repays, if a hold has `of_hold` payers.
+    pub(super) fn payers(&self, of_hold: usize) -> usize {
+        match self {
+            Self::Moved { .. } => 1,
+            Self::Hold(_) | Self::PartialCapture { .. } => of_hold,
+            Self::Drawn { from, .. } => from.len(),
+        }
     }
 }
 
@@ -112,6 +119,7 @@ impl<'a> RefundBalance<'a> {
             Some(RefundCap { id: &original.id, position, whole, share: None })
         };
         let mut reduced_by = None;
+        let mut unrepaid = Shares::new();
         let (paid, payee, asset, caps) = match part {
             Refundable::Moved { from, to, amount, .. } => {
                 let whole = amount.amount.get();
@@ -131,17 +139,19 @@ impl<'a> RefundBalance<'a> {
                 let of_hold = RefundCap::of_hold(id, hold);
                 let capture = original.and_then(|original| match part {
                     Refundable::PartialCapture { amount, .. } => {
-                        Some((totals(&original.id).map_or(0, |total| total.offset(*number)), amount.amount.get()))
+                        Some(partial_capture(hold, totals(&original.id), *number, *amount))
                     }
                     // The only capture of a hold needs no total of its own.
-                    _ if hold.partial > 0 && original.captures(*number) => {
-                        Some((hold.partial, hold.posted - hold.partial))
-                    }
+                    _ if hold.partial > 0 && original.captures(*number) => Some((hold.partial, hold.final_shares())),
                     _ => None,
                 });
-                let (paid, caps) = match capture {
-                    None => (hold.posted, vec![of_hold]),
-                    Some((offset, paid)) => {
+                let repaid = |position: usize| totals(id).and_then(|total| total.repaid.get(position)).unwrap_or(&0);
+                let parts = hold.from.several().iter().enumerate();
+                unrepaid.extend(parts.map(|(position, part)| part.posted.saturating_sub(*repaid(position))));
+                let (shares, caps) = match capture {
+                    None => (hold.parts().map(|part| part.posted).collect(), vec![of_hold]),
+                    Some((offset, shares)) => {
+                        let paid = shares.iter().sum();
                         let mut own = own(paid)?;
                         let mut of_hold = RefundCap { share: None, ..of_hold };
                         if let Some(total) = totals(id)
@@ -154,23 +164,40 @@ impl<'a> RefundBalance<'a> {
                             let is_reduced = own.left(totals(own.id)).min(covered.left) < uncharged;
                             reduced_by = is_reduced.then(|| covered.by.clone());
                         }
-                        (paid, vec![own, of_hold])
+                        (shares, vec![own, of_hold])
                     }
                 };
-                (vec![(hold.from.clone(), paid)], &hold.to, hold.amount.asset, caps)
+                (hold.from.iter().cloned().zip(shares).collect(), &hold.to, hold.amount.asset, caps)
             }
         };
         let left = caps.iter().map(|cap: &RefundCap<'_>| cap.left(totals(cap.id))).min().unwrap_or(0);
-        Some(Self { paid, payee: payee.clone(), asset, caps, left, reduced_by })
+        Some(Self { paid, payee: payee.clone(), asset, caps, left, reduced_by, unrepaid })
     }
 
     /// Adds a refund of up to `units` to `totals`, as the ledger would.
     pub fn count(&self, units: u64, by: &RequestId, totals: &mut BTreeMap<RequestId, Returned>) {
         let units = units.min(self.left);
         for cap in self.caps.iter().filter(|_| units > 0) {
-            let after = Returned::after(totals.remove(cap.id), cap, units, by);
+            let after = self.total_after(totals.remove(cap.id), cap, units, by);
             totals.insert(cap.id.clone(), after);
         }
+    }
+
+    /// The total of one of its caps after a refund of 1 to [`RefundBalance::left`] units.
+    pub(crate) fn total_after(
+        &self,
+        before: Option<Returned>,
+        cap: &RefundCap<'_>,
+        units: u64,
+        by: &RequestId,
+    ) -> Returned {
+        let mut total = Returned::after(before, cap, units, by);
+        // The hold's cap comes last.
+        if !self.unrepaid.is_empty() && self.caps.last() == Some(cap) {
+            let before = |position: usize| total.repaid.get(position).unwrap_or(&0);
+            total.repaid = self.shares(units).iter().enumerate().map(|(at, share)| before(at) + share).collect();
+        }
+        total
     }
 
     /// The amount that was paid, in minor units.
@@ -178,23 +205,60 @@ impl<'a> RefundBalance<'a> {
         self.paid.iter().map(|(_, units)| units).sum()
     }
 
+    /// How much of [`RefundBalance::left`] belongs to each entry of [`RefundBalance::paid`].
+    pub fn owed(&self) -> Shares {
+        if !self.unrepaid.is_empty() && self.caps.len() == 1 {
+            return self.unrepaid.clone();
+        }
+        // The last payer is repaid first, so what is left belongs to the first ones.
+        in_order(self.left, self.paid.iter().map(|(_, paid)| *paid)).collect()
+    }
+
+    /// What this payer has paid, and how much of that is left to refund.
+    pub fn of_payer(&self, payer: &Account) -> Option<(u64, u64)> {
+        let position = self.paid.iter().position(|(account, _)| account == payer)?;
+        Some((self.paid[position].1, self.owed()[position]))
+    }
+
     /// Divides a refund of at most [`RefundBalance::left`] among the payers. The last payer is repaid first.
-    pub fn split(&self, mut units: u64) -> Vec<(&Account, Money)> {
-        let mut shares = Vec::new();
-        let mut unpaid = self.left;
-        // What is left to refund therefore belongs to the first payers.
-        let owed = self.paid.iter().map(|(payer, paid)| {
-            let owed = unpaid.min(*paid);
-            unpaid -= owed;
-            (payer, owed)
-        });
-        for (payer, owed) in owed.collect::<Vec<_>>().into_iter().rev() {
-            let share = units.min(owed);
-            units -= share;
-            shares.extend(Amount::new(share).ok().map(|amount| (payer, Money { amount, asset: self.asset })));
+    pub fn split(&self, units: u64) -> Vec<(&Account, Money)> {
+        let shares = self.paid.iter().zip(self.shares(units)).rev();
+        let money = |units| Some(Money { amount: Amount::new(units).ok()?, asset: self.asset });
+        shares.filter_map(|((payer, _), units)| Some((payer, money(units)?))).collect()
+    }
+
+    /// A refund by a hold's id can repay an account for a later capture. That account must not be repaid again, or
+    /// promotional credit would come back as cash. So the capture's refund then goes to the hold's other payers.
+    fn shares(&self, units: u64) -> Shares {
+        let mut owed = self.owed();
+        for (owed, unrepaid) in owed.iter_mut().zip(&self.unrepaid) {
+            *owed = (*owed).min(*unrepaid);
+        }
+        let mut shares = last_first(units, &owed);
+        let room: Shares = self.unrepaid.iter().zip(&shares).map(|(unrepaid, share)| unrepaid - share).collect();
+        let rest = last_first(units - shares.iter().sum::<u64>(), &room);
+        for (share, more) in shares.iter_mut().zip(rest) {
+            *share += more;
         }
         shares
     }
+}
+
+/// The offset and the shares of the partial post at `step`. `total` is that of its transaction.
+fn partial_capture(hold: &Pending, total: Option<&Returned>, step: u8, amount: Money) -> (u64, Shares) {
+    let offset = total.map_or(0, |total| total.offset(step));
+    if !hold.from.are_several() {
+        return (offset, Shares::from_iter([amount.amount.get()]));
+    }
+    let share = |(position, _)| total.map_or(0, |total| total.captured(step, position));
+    (offset, (0..).zip(hold.from.iter()).map(share).collect())
+}
+
+/// Divides `units` among amounts, using up the last one first.
+fn last_first(units: u64, amounts: &[u64]) -> Shares {
+    let mut shares: Shares = in_order(units, amounts.iter().rev().copied()).collect();
+    shares.reverse();
+    shares
 }
 
 impl<'a> RefundCap<'a> {

@@ -42,13 +42,16 @@ impl<'a> RefundedParts<'a> {
         self.0.range((request, None)..=(request, Some(u8::MAX))).next().is_some()
     }
 
-    /// The most effects that one of the transaction's steps records.
-    pub(super) fn effects_max(&self, step: &'a Step) -> usize {
+    /// The most effects that one of the transaction's steps records, if each hold that it names has so many `payers`.
+    pub(super) fn effects_max(&self, step: &'a Step, payers: usize) -> usize {
         match step {
-            Step::Transfer(_) | Step::ForcedTransfer(_) | Step::Hold { .. } | Step::Open { .. } => 0,
-            Step::Post { .. } | Step::PartialPost { .. } | Step::Void { .. } | Step::Adjust { .. } => 1,
             Step::Draw { from, .. } => from.len(),
-            Step::Refund { request, step, .. } => self.of(request, *step).iter().map(|(_, part)| part.payers()).sum(),
+            Step::Hold { from, .. } if from.len() > 1 => from.len(),
+            Step::Transfer(_) | Step::ForcedTransfer(_) | Step::Hold { .. } | Step::Open { .. } => 0,
+            Step::Post { .. } | Step::PartialPost { .. } | Step::Void { .. } | Step::Adjust { .. } => payers,
+            Step::Refund { request, step, .. } => {
+                self.of(request, *step).iter().map(|(_, part)| part.payers(payers)).sum()
+            }
         }
     }
 }

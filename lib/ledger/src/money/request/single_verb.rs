@@ -58,7 +58,8 @@ impl Step {
     pub fn operation(&self) -> Option<Operation> {
         Some(match self.clone() {
             Self::Transfer(leg) => leg.into(),
-            Self::Hold { leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes, .. } => {
+            Self::Hold { from, to, amount, memo, timeout_ms, four_eyes, .. } => {
+                let [from] = from.try_into().ok()?;
                 Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
             }
             Self::Post { hold, amount, memo } => Operation::Post { pending: hold, amount, memo },
@@ -103,7 +104,7 @@ impl Operation {
                 Step::Transfer(Leg { from: account, to: Account::world(amount.asset), amount, memo })
             }
             Self::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
-                Step::Hold { id: id.clone(), leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes }
+                Step::hold(id.clone(), Leg { from, to, amount, memo }, timeout_ms, four_eyes)
             }
             Self::Post { pending, amount, memo } => Step::Post { hold: pending, amount, memo },
             Self::Void { pending } => Step::Void { hold: pending },
@@ -142,7 +143,7 @@ mod tests {
             memo: "rent".to_owned(),
         };
         let transfer = |from, to| Step::Transfer(leg(from, to));
-        let hold = Step::Hold { id: id.clone(), leg: leg("a", "b"), timeout_ms: 5, four_eyes: true };
+        let hold = Step::hold(id.clone(), leg("a", "b"), 5, true);
         let other = RequestId::parse("h").unwrap();
         for (steps, form, verb) in [
             (vec![transfer("a", "b")], Form::Single, "transfer"),

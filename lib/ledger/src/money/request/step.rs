@@ -2,10 +2,10 @@
 
 use super::Leg;
 use crate::money::asset::{Asset, Money};
-use crate::money::verb::{Verb, WALLET_LEVEL};
+use crate::money::verb::{SOURCES_LEVEL, Verb, WALLET_LEVEL};
 use crate::names::{Account, RequestId};
 
-/// Maximum number of sources of a draw. The minimum is 1.
+/// Maximum number of sources of a draw or a hold. The minimum is 1.
 pub const SOURCES_MAX: usize = 8;
 
 /// One step of a transaction.
@@ -13,12 +13,19 @@ pub const SOURCES_MAX: usize = 8;
 pub enum Step {
     /// As [`Operation::Transfer`](super::Operation::Transfer).
     Transfer(Leg),
-    /// As [`Operation::Pending`](super::Operation::Pending).
+    /// Reserves what a draw would take. With one source, as [`Operation::Pending`](super::Operation::Pending).
     Hold {
-        /// The hold's own id. It is taken like a request id, and only if the transaction commits.
+        /// The hold's own id. It is taken like a request id, and only if the transaction commits. A hold on several
+        /// accounts has no single verb, so as the only step it may have the id of its transaction.
         id: RequestId,
-        /// Payer, payee, amount and memo.
-        leg: Leg,
+        /// As in [`Step::Draw`].
+        from: Vec<Account>,
+        /// The payee.
+        to: Account,
+        /// The amount to reserve.
+        amount: Money,
+        /// Free text.
+        memo: String,
         /// 1 to [`TIMEOUT_MS_MAX`](crate::TIMEOUT_MS_MAX).
         timeout_ms: u64,
         /// Only another author may post it.
@@ -94,6 +101,11 @@ pub enum Step {
 }
 
 impl Step {
+    /// A hold on one account.
+    pub fn hold(id: RequestId, Leg { from, to, amount, memo }: Leg, timeout_ms: u64, four_eyes: bool) -> Self {
+        Self::Hold { id, from: vec![from], to, amount, memo, timeout_ms, four_eyes }
+    }
+
     /// Its name in JSON.
     pub fn op(&self) -> &'static str {
         match self {
@@ -113,7 +125,7 @@ impl Step {
         match self {
             Self::Transfer(Leg { memo, .. })
             | Self::ForcedTransfer(Leg { memo, .. })
-            | Self::Hold { leg: Leg { memo, .. }, .. }
+            | Self::Hold { memo, .. }
             | Self::Post { memo, .. }
             | Self::PartialPost { memo, .. }
             | Self::Draw { memo, .. }
@@ -123,11 +135,11 @@ impl Step {
     }
 
     /// Payer, payee and amount, if the step states all three.
-    pub fn leg(&self) -> Option<&Leg> {
-        if let Self::Transfer(leg) | Self::ForcedTransfer(leg) | Self::Hold { leg, .. } = self {
-            Some(leg)
-        } else {
-            None
+    pub fn terms(&self) -> Option<(&Account, &Account, Money)> {
+        match self {
+            Self::Transfer(leg) | Self::ForcedTransfer(leg) => Some((&leg.from, &leg.to, leg.amount)),
+            Self::Hold { from, to, amount, .. } if from.len() == 1 => Some((&from[0], to, *amount)),
+            _ => None,
         }
     }
 
@@ -147,6 +159,7 @@ impl Step {
     /// The lowest feature level at which a chain may contain it.
     pub fn level(&self) -> u32 {
         match self {
+            Self::Hold { from, .. } if from.len() > 1 => SOURCES_LEVEL,
             Self::Transfer(_)
             | Self::Hold { .. }
             | Self::Post { .. }

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Leg, Original, Refundable, Step};
+use super::{Original, Refundable, RefundedParts, SOURCES_MAX, Step};
 use crate::money::asset::Money;
 use crate::money::lines::LineKind;
 use crate::names::{Account, RequestId};
@@ -19,7 +19,7 @@ pub const STEPS_MAX: usize = 128;
 /// Maximum size of an encoded transaction, with the originals and the room that its result may take.
 pub const TRANSACTION_BYTES_MAX: usize = 192 << 10;
 /// An upper bound on an encoded [`Effect`], and on an encoded [`Failure`].
-const EFFECT_BYTES_MAX: usize = 2 + 2 * 65 + 32;
+pub(super) const EFFECT_BYTES_MAX: usize = 2 + 2 * 65 + 32;
 
 /// Steps under one id, executed in order, all or none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,19 +28,20 @@ pub struct Transaction {
     pub steps: Vec<Step>,
     /// The payments that steps refund, sorted by id. A hold needs none.
     pub originals: Vec<Original>,
-    /// In a committed entry: the results of all steps but transfers, holds and opens, in order. Ignored in a request.
+    /// In a committed entry: the results of all steps but transfers, opens and holds on one account, in order. Ignored
+    /// in a request.
     pub effects: Vec<Effect>,
     /// In a refused entry: the step to blame, unless the transaction was refused as a whole. Ignored in a request.
     pub failure: Option<Failure>,
 }
 
-/// Money that a post, draw or refund moved, that a void released, or that an adjusted hold now reserves.
+/// Money that a post, draw or refund moved, that a void released, or that a hold now reserves, for one account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effect {
     /// The step, from 0.
     pub step: u8,
     /// For a refund, the step or leg of the original that it refunds. For a draw, the position of the source. 1 for a
-    /// partial post that left nothing held. Otherwise 0.
+    /// partial post that left nothing held, and [`Effect::RELEASED`] for a release. Otherwise 0.
     pub part: u8,
     /// The payer.
     pub from: Account,
@@ -48,6 +49,17 @@ pub struct Effect {
     pub to: Account,
     /// The amount.
     pub amount: Money,
+}
+
+impl Effect {
+    /// The part of a **release**: a post or an adjustment has given up all of one payer's money. It is recorded only if
+    /// an earlier step has stated that money as held, which that payer's receipt would otherwise go on saying.
+    pub const RELEASED: u8 = 2;
+
+    /// Whether it is a release by this step.
+    pub fn is_release_by(&self, step: &Step) -> bool {
+        self.part == Self::RELEASED && matches!(step, Step::Post { .. } | Step::Adjust { .. })
+    }
 }
 
 /// The step at which a transaction was refused.
@@ -86,12 +98,12 @@ impl Transaction {
         self.steps.iter().filter_map(|step| if let Step::Hold { id, .. } = step { Some(id) } else { None })
     }
 
-    /// The terms of the holds that it creates. A refused transaction may repeat an id; the first counts.
-    pub(crate) fn placed_holds(&self) -> BTreeMap<&RequestId, &Leg> {
+    /// The steps that create holds, by their ids. A refused transaction may repeat an id; the first counts.
+    pub(crate) fn placed_holds(&self) -> BTreeMap<&RequestId, &Step> {
         let mut placed = BTreeMap::new();
         for step in &self.steps {
-            let Step::Hold { id, leg, .. } = step else { continue };
-            placed.entry(id).or_insert(leg);
+            let Step::Hold { id, .. } = step else { continue };
+            placed.entry(id).or_insert(step);
         }
         placed
     }
@@ -128,7 +140,16 @@ impl Transaction {
 
     /// The most bytes that execution adds to its encoding.
     pub fn result_bytes_max(&self) -> usize {
-        let parts = self.refunded_parts();
-        self.steps.iter().map(|step| parts.effects_max(step)).sum::<usize>().max(1) * EFFECT_BYTES_MAX
+        (self.effects_max(&self.refunded_parts(), SOURCES_MAX) * EFFECT_BYTES_MAX).min(TRANSACTION_BYTES_MAX)
+    }
+
+    /// The effects for which every valid transaction has room: all of them, unless a hold has several payers.
+    pub(crate) fn effects_expected<'a>(&'a self, parts: &RefundedParts<'a>) -> usize {
+        self.effects_max(parts, 1)
+    }
+
+    /// At least 1, because a failure takes as much room.
+    pub(super) fn effects_max<'a>(&'a self, parts: &RefundedParts<'a>, payers: usize) -> usize {
+        self.steps.iter().map(|step| parts.effects_max(step, payers)).sum::<usize>().max(1)
     }
 }

@@ -19,6 +19,7 @@ const FORCED_REFUND: u8 = 0x41;
 const DRAW: u8 = 0x42;
 const PARTIAL_POST: u8 = 0x43;
 const ADJUST: u8 = 0x44;
+const HOLD_ON_SEVERAL: u8 = 0x45;
 
 impl Step {
     /// A step starts with the byte of the equivalent verb, if there is one.
@@ -28,10 +29,17 @@ impl Step {
                 out.push(if self.is_forced() { FORCED_TRANSFER } else { Verb::Transfer.byte() });
                 put_transfer(out, from, to, *amount, memo);
             }
-            Self::Hold { id, leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes } => {
-                out.push(Verb::Pending.byte());
+            Self::Hold { id, from, to, amount, memo, timeout_ms, four_eyes } => {
+                out.push(if from.len() == 1 { Verb::Pending.byte() } else { HOLD_ON_SEVERAL });
                 put_text8(out, id.as_str());
-                put_transfer(out, from, to, *amount, memo);
+                if let [only] = &from[..] {
+                    put_text8(out, only.as_str());
+                } else {
+                    put_sources(out, from);
+                }
+                put_text8(out, to.as_str());
+                amount.encode_into(out);
+                put_bytes16(out, memo.as_bytes());
                 out.extend_from_slice(&timeout_ms.to_be_bytes());
                 out.push(u8::from(*four_eyes));
             }
@@ -46,13 +54,9 @@ impl Step {
                 put_text8(out, hold.as_str());
             }
             Self::Draw { from, to, amount, memo } => {
-                out.extend_from_slice(&[
-                    DRAW,
-                    u8::try_from(from.len()).expect("the length was checked on construction"),
-                ]);
-                for account in from.iter().chain([to]) {
-                    put_text8(out, account.as_str());
-                }
+                out.push(DRAW);
+                put_sources(out, from);
+                put_text8(out, to.as_str());
                 put_money_or_all(out, *amount);
                 put_bytes16(out, memo.as_bytes());
             }
@@ -86,9 +90,12 @@ impl Step {
         let byte = reader.u8("step")?;
         Ok(match (Verb::from_byte(byte), byte) {
             (Some(Verb::Transfer), _) => Self::Transfer(leg(reader)?),
-            (Some(Verb::Pending), _) => Self::Hold {
+            (Some(Verb::Pending), _) | (_, HOLD_ON_SEVERAL) => Self::Hold {
                 id: request_id(reader, "hold")?,
-                leg: leg(reader)?,
+                from: if byte == HOLD_ON_SEVERAL { several_sources(reader)? } else { vec![account(reader, "from")?] },
+                to: account(reader, "to")?,
+                amount: Money::read(reader)?,
+                memo: memo(reader)?,
                 timeout_ms: reader.u64("timeout")?,
                 four_eyes: four_eyes(reader)?,
             },
@@ -109,7 +116,7 @@ impl Step {
             }
             (_, FORCED_TRANSFER) => Self::ForcedTransfer(leg(reader)?),
             (_, DRAW) => Self::Draw {
-                from: (0..reader.u8("from")?).map(|_| account(reader, "from")).collect::<Result<_, _>>()?,
+                from: sources(reader)?,
                 to: account(reader, "to")?,
                 amount: money_or_all(reader)?,
                 memo: memo(reader)?,
@@ -129,6 +136,23 @@ impl Step {
             _ => return Err(DecodeError::newer("kind of step", byte)),
         })
     }
+}
+
+fn put_sources(out: &mut Vec<u8>, from: &[Account]) {
+    out.push(u8::try_from(from.len()).expect("the length was checked on construction"));
+    for account in from {
+        put_text8(out, account.as_str());
+    }
+}
+
+fn sources(reader: &mut Reader<'_>) -> Result<Vec<Account>, DecodeError> {
+    (0..reader.u8("from")?).map(|_| account(reader, "from")).collect()
+}
+
+/// A hold on one account has another encoding.
+fn several_sources(reader: &mut Reader<'_>) -> Result<Vec<Account>, DecodeError> {
+    let from = sources(reader)?;
+    if from.len() == 1 { Err(DecodeError::field("from", "this kind of hold needs several sources")) } else { Ok(from) }
 }
 
 impl Transaction {

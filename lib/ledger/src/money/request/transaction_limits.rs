@@ -1,6 +1,7 @@
 //! The limits on a transaction that its types do not enforce.
 
 use super::limits::{bounded, check_timeout};
+use super::transaction::EFFECT_BYTES_MAX;
 use super::{
     MEMO_BYTES_MAX, Operation, RefundedParts, Request, SOURCES_MAX, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction,
 };
@@ -14,13 +15,17 @@ impl Step {
     /// Checks the limits that do not depend on the other steps.
     ///
     /// # Errors
-    /// Its memo, timeout or overdraft is out of range, a draw's sources are invalid, or an adjustment changes nothing.
+    /// Its memo, timeout or overdraft is out of range, its sources are invalid, or an adjustment changes nothing.
     pub fn check(&self) -> Result<(), DecodeError> {
         if let Some(operation) = self.operation() {
             return operation.check();
         }
         match self {
             Self::Draw { from, to, amount, .. } => check_sources(from, to, amount.is_none())?,
+            Self::Hold { from, to, timeout_ms, .. } => {
+                check_sources(from, to, false)?;
+                check_timeout(*timeout_ms)?;
+            }
             Self::Adjust { amount: None, timeout_ms: None, .. } => {
                 return Err(DecodeError::field("adjust", "give an amount, an expiry or both"));
             }
@@ -67,8 +72,7 @@ impl Transaction {
                 .map_err(|error| DecodeError::field("steps", format!("step {number}: {error}")))?;
         }
         let is_step = |step: u8| usize::from(step) < self.steps.len();
-        let effects_max: usize = self.steps.iter().map(|step| parts.effects_max(step)).sum();
-        let is_plausible = self.effects.len() <= effects_max.max(1)
+        let is_plausible = self.effects.len() <= self.effects_max(&parts, SOURCES_MAX)
             && self.effects.is_sorted_by_key(|effect| effect.step)
             && self.effects.iter().all(|effect| is_step(effect.step))
             && self.failure.as_ref().is_none_or(|failure| is_step(failure.step) && self.effects.is_empty());
@@ -95,19 +99,12 @@ impl Request {
     /// The limits that concern a transaction together with its request. Requires [`Transaction::check`].
     pub(super) fn check_transaction(&self) -> Result<(), DecodeError> {
         let Operation::Transaction(transaction) = &self.operation else { return Ok(()) };
-        if transaction.hold_ids().any(|id| *id == self.id) {
+        let is_lone_hold = matches!(&transaction.steps[..], [Step::Hold { from, .. }] if from.len() > 1);
+        if !is_lone_hold && transaction.hold_ids().any(|id| *id == self.id) {
             return Err(DecodeError::field("steps", "a hold needs an id of its own, other than the transaction's"));
         }
-        // Without author and result, so that what a client may send stays valid when the node has added them.
-        let mut bytes = Vec::new();
-        self.operation.put_content(None, &self.metadata, &mut bytes);
-        for original in &transaction.originals {
-            original.encode_into(&mut bytes);
-        }
-        if let Some(limit) = &self.limit {
-            limit.encode_into(&mut bytes);
-        }
-        let size = ENVELOPE_BYTES_MAX + bytes.len() + transaction.result_bytes_max();
+        let effects = transaction.effects_expected(&transaction.refunded_parts()).max(transaction.effects.len());
+        let size = self.size_with(effects);
         if size > TRANSACTION_BYTES_MAX {
             let why = format!(
                 "with the payments that it refunds, it takes {size} bytes; at most {TRANSACTION_BYTES_MAX} are allowed"
@@ -115,5 +112,23 @@ impl Request {
             return Err(DecodeError::field("transaction", why));
         }
         Ok(())
+    }
+
+    /// Whether its transaction can record so many effects.
+    pub(crate) fn has_room_for(&self, effects: usize) -> bool {
+        self.size_with(effects) <= TRANSACTION_BYTES_MAX
+    }
+
+    /// Without the actual author and result, so that what a client may send stays valid when the node has added them.
+    fn size_with(&self, effects: usize) -> usize {
+        let mut bytes = Vec::new();
+        self.operation.put_content(None, &self.metadata, &mut bytes);
+        for original in self.operation.originals() {
+            original.encode_into(&mut bytes);
+        }
+        if let Some(limit) = &self.limit {
+            limit.encode_into(&mut bytes);
+        }
+        ENVELOPE_BYTES_MAX + bytes.len() + effects * EFFECT_BYTES_MAX
     }
 }

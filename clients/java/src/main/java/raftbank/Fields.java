@@ -33,7 +33,8 @@ final class Fields {
       return op("transfer", s.asset(), s.memo()).text("from", s.from()).text("to", s.to()).amount(s.amount())
           .flag("force", s.force());
     } else if (step instanceof Hold s) {
-      return op("hold", s.asset(), s.memo()).text("id", require("the id of a hold", s.id())).text("from", s.from())
+      return op("hold", s.asset(), s.memo()).text("id", require("the id of a hold", s.id()))
+          .value("from", s.sources().size() == 1 ? s.from() : s.sources())
           .text("to", s.to()).amount(s.amount()).expiresIn(s.expiresIn()).flag("four_eyes", s.fourEyes());
     } else if (step instanceof Capture s) {
       return op("post", s.asset(), s.memo()).text("hold", s.hold()).amount(s.amount())

@@ -2,6 +2,7 @@ package raftbank;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
+import java.math.BigDecimal;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Spliterator;
@@ -43,6 +44,19 @@ public abstract sealed class Reports permits Bank {
       throw new IllegalArgumentException("the prefix is empty: call allAccounts to list every account");
     }
     return items("accounts", FULL_PAGES.with("prefix", prefix), "accounts", Account.class);
+  }
+
+  /**
+   * The accounts under a prefix whose balance lies within inclusive bounds, in whichever asset. Either bound may be
+   * null, and the prefix {@code *} selects all accounts.
+   */
+  public Stream<Account> accountsByBalance(String prefix, BigDecimal min, BigDecimal max) {
+    if (prefix.isEmpty()) {
+      throw new IllegalArgumentException("the prefix is empty: pass * to search every account");
+    }
+    Query query = FULL_PAGES.with("prefix", prefix).with("min_balance", min == null ? null : min.toPlainString())
+        .with("max_balance", max == null ? null : max.toPlainString());
+    return items("accounts", query, "accounts", Account.class);
   }
 
   /** All accounts that the token may read, ordered by name. */

@@ -45,6 +45,16 @@ class LedgerTest {
     assertEquals("[" + expected + "]", Arrays.toString(values));
   }
 
+  @Test
+  void holdOnSeveralAccounts() {
+    Hold ride = Hold.of(List.of("promo", "ada"), "shop", eur("10"), Duration.ofHours(1));
+    assertValues("7.00", bank.hold("ride", ride).effects().get(1).amount());
+    assertValues("1.00", bank.capture("paid", Capture.of("ride", eur("4"))).effects().get(1).amount());
+    HoldState.Source last = bank.getHold("ride").sources().get(1);
+    assertValues("ada, 7.00, 0.00, 1.00", last.account(), last.amount(), last.held(), last.captured());
+    assertValues("4.00", bank.accountsByBalance("*", eur("0.01"), eur("4")).map(Account::balance).toArray());
+  }
+
   private List<Event> events(EventOptions options) {
     List<Event> events = new ArrayList<>();
     bank.events(options.untilCaughtUp()).forEach(events::add);

@@ -273,8 +273,8 @@ impl Rows {
 
     fn refunded_legs(&mut self, steps: &[Step]) {
         for (number, step) in steps.iter().enumerate().rev() {
-            if let Some(Leg { from, to, amount, .. }) = step.leg() {
-                self.action(&format!("leg {number}"), &format!("refund {}", movement(*amount, to, from)));
+            if let Some((from, to, amount)) = step.terms() {
+                self.action(&format!("leg {number}"), &format!("refund {}", movement(amount, to, from)));
             }
         }
     }
@@ -317,12 +317,15 @@ impl Rows {
     }
 }
 
-fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fact {
+fn of_effect(step: &Step, effect @ Effect { part, from, to, amount, .. }: &Effect) -> Fact {
     let text = movement(*amount, from, to);
     match step {
         Step::Refund { request, .. } => fact("refunded", format!("{text} (part {part} of {request})")),
-        Step::Void { .. } => fact("released", release(*amount, from, to)),
+        _ if matches!(step, Step::Void { .. }) || effect.is_release_by(step) => {
+            fact("released", release(*amount, from, to))
+        }
         Step::Draw { .. } => fact("drawn", text),
+        Step::Hold { .. } => fact("held", text),
         Step::Adjust { .. } => fact("now held", text),
         // For a partial capture, `part` is 1 if it has left nothing held.
         Step::PartialPost { .. } if *part == 0 => fact("captured", format!("{text} (the hold stays open)")),
@@ -334,7 +337,10 @@ fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fac
 fn step_action(step: &Step) -> String {
     match step {
         Step::Transfer(leg) | Step::ForcedTransfer(leg) => format!("transfer {}", of_leg(leg)),
-        Step::Hold { id, leg, .. } => format!("hold {} as {id}", of_leg(leg)),
+        Step::Hold { id, from, to, amount, .. } => match &from[..] {
+            [only] => format!("hold {} as {id}", movement(*amount, only, to)),
+            _ => format!("hold {amount} for {to} from {} as {id}", in_order(from)),
+        },
         Step::PartialPost { hold, amount, .. } => {
             format!("capture {amount} of hold {hold} as a partial capture, keeping the rest held")
         }
@@ -347,7 +353,7 @@ fn step_action(step: &Step) -> String {
         }
         Step::Draw { from, to, amount, .. } => {
             let what = amount.map_or("sweep all that is available".to_owned(), |amount| format!("draw {amount}"));
-            format!("{what} to {to} from {}", from.iter().map(Account::as_str).collect::<Vec<_>>().join(", then "))
+            format!("{what} to {to} from {}", in_order(from))
         }
         Step::Post { hold, amount: Some(amount), .. } => format!("capture {amount} of hold {hold}"),
         Step::Post { hold, amount: None, .. } => format!("capture all of hold {hold}"),
@@ -356,6 +362,10 @@ fn step_action(step: &Step) -> String {
             format!("open {} with overdraft limit {}", named(account, *asset), asset.show_overdraft(*overdraft))
         }
     }
+}
+
+fn in_order(sources: &[Account]) -> String {
+    sources.iter().map(Account::as_str).collect::<Vec<_>>().join(", then ")
 }
 
 fn of_leg(leg: &Leg) -> String {
@@ -371,7 +381,7 @@ fn single_action(operation: &Operation, steps: &[Step]) -> String {
     match (operation.single_kind(), steps) {
         (Some(LineKind::Deposit), [Step::Transfer(leg)]) => format!("deposit {}", of_leg(leg)),
         (Some(LineKind::Withdrawal), [Step::Transfer(leg)]) => format!("withdraw {}", of_leg(leg)),
-        (_, [Step::Hold { leg, .. }]) => format!("hold {}", of_leg(leg)),
+        (_, [Step::Hold { from, to, amount, .. }]) => format!("hold {}", movement(*amount, &from[0], to)),
         (_, [Step::Refund { request, amount: None, .. }]) => format!("refund all of {request}"),
         (_, [Step::Refund { request, .. }]) => {
             let mut moved = String::new();

@@ -13,7 +13,7 @@ use raftbank_client::text::BOM;
 use raftbank_client::{ReportPrefix, TurnoverReport, TurnoverRow, count_accounts};
 
 use super::ReportParams;
-use crate::api::turnover::report;
+use crate::api::turnover::{excluded, report};
 use crate::problem::Problem;
 use crate::streaming::Download;
 use crate::ui::shared::amounts::number;
@@ -47,7 +47,11 @@ impl ReportParams {
         let under = Some(self.under.trim()).filter(|under| !under.is_empty() && self.only().is_none());
         let group = if self.is_by_prefix() { "" } else { &self.group };
         let field = if group.is_empty() || group.parse::<TurnoverGroup>().is_ok() { "account" } else { "group" };
-        report(&visitor.caller, under, self.only(), span, group, &visitor.calendar).await.in_field(field)
+        let mut report =
+            report(&visitor.caller, under, self.only(), span, group, &visitor.calendar).await.in_field(field)?;
+        let names = Some(self.exclude.trim()).filter(|name| !name.is_empty());
+        report.excluded = excluded(&visitor.caller, Vec::from_iter(names)).await.in_field("exclude")?;
+        Ok(report)
     }
 }
 
@@ -60,6 +64,7 @@ pub(super) fn form(params: &ReportParams, last: Day, mistake: Option<&Mistake>) 
         (Field::new("at", "Through", Kind::Date, &params.at, mistake).or(&last))
         (Field::new("under", "Prefix", Kind::Name, &params.under, mistake))
         (Field::new("account", "Or exactly this account", Kind::Name, &params.account, mistake))
+        (Field::new("exclude", "Leave out this account", Kind::Name, &params.exclude, mistake))
         (Field::new("group", "One row for each", groups, &params.group, mistake))
         button { "Show" }
     } }
@@ -110,6 +115,8 @@ struct Selection<'a> {
     /// The prefix as it was typed. It is empty if `only` is not.
     under: &'a str,
     prefix: &'a ReportPrefix,
+    /// The account that is left out, or else empty.
+    exclude: &'a str,
     group: &'a str,
 }
 
@@ -118,16 +125,24 @@ impl<'a> Selection<'a> {
         let only = params.only().unwrap_or_default();
         let under = if only.is_empty() { params.under.trim() } else { "" };
         let group = if params.is_by_prefix() { BY_PREFIX } else { report.group.name() };
-        Self { first, last, only, under, prefix: &report.prefix, group }
+        Self { first, last, only, under, prefix: &report.prefix, exclude: params.exclude.trim(), group }
     }
 
     fn link(&self, path: &str, under: &str, cursor: &str) -> String {
-        let Self { first, last, only, group, .. } = *self;
+        let Self { first, last, only, exclude, group, .. } = *self;
         let from = first.to_string();
         let at = last.to_string();
         url(
             path,
-            &[("from", &from), ("at", &at), ("under", under), ("account", only), ("group", group), ("page", cursor)],
+            &[
+                ("from", &from),
+                ("at", &at),
+                ("under", under),
+                ("account", only),
+                ("exclude", exclude),
+                ("group", group),
+                ("page", cursor),
+            ],
         )
     }
 
@@ -155,6 +170,7 @@ impl<'a> Selection<'a> {
             } @else {
                 strong { (self.prefix.patterns().join(" and ")) } " (" (accounts) ")."
             }
+            @if !self.exclude.is_empty() { " Payments to and from " strong { (self.exclude) } " are left out." }
         } }
     }
 }

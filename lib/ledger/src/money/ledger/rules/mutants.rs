@@ -62,15 +62,10 @@ pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) 
     real::check_capture(payee, is_payer_frozen && !mutant!(FrozenHoldPosted), amount)
 }
 
-pub fn check_growth(
-    overlay: &Overlay<'_>,
-    hold: &Pending,
-    parties: Parties,
-    raise: Option<Money>,
-) -> Result<(), Refusal> {
+pub fn check_growth(overlay: &Overlay<'_>, hold: &Pending, payer: &Account) -> Result<(), Refusal> {
     let hold = Pending { not_by: hold.not_by.clone().filter(|_| !mutant!(FourEyesHoldRaised)), ..hold.clone() };
-    match real::check_growth(overlay, &hold, parties, raise) {
-        Err(Refusal::AccountFrozen) if mutant!(FrozenHoldRaised) && raise.is_some() => Ok(()),
+    match real::check_growth(overlay, &hold, payer) {
+        Err(Refusal::AccountFrozen) if mutant!(FrozenHoldExtended) => Ok(()),
         result => result,
     }
 }

@@ -127,20 +127,11 @@ pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) 
 }
 
 /// Raising or extending a hold promises more of the payer's money. An approver must get what was asked for.
-pub fn check_growth(
-    overlay: &Overlay<'_>,
-    hold: &Pending,
-    parties: Parties,
-    raise: Option<Money>,
-) -> Result<(), Refusal> {
+pub fn check_growth(overlay: &Overlay<'_>, hold: &Pending, payer: &Account) -> Result<(), Refusal> {
     if hold.not_by.is_some() {
         return Err(Refusal::FourEyesHold);
     }
-    if overlay.is_frozen(&hold.from) {
-        return Err(Refusal::AccountFrozen);
-    }
-    // A raise must pass as a hold of its own would.
-    raise.map_or(Ok(()), |raise| check_transfer(overlay, parties, raise))
+    if overlay.is_frozen(payer) { Err(Refusal::AccountFrozen) } else { Ok(()) }
 }
 
 // Refunds.
