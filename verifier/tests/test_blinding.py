@@ -124,7 +124,7 @@ class Exports(Case):
             self.refused(f"blinded at level {level}", check_export, bank.export())
 
     def test_newer_level_and_header(self):
-        self.assertRaisesRegex(verify.Newer, "level 6", check_export, made.Bank(level=6).export())
+        self.assertRaisesRegex(verify.Newer, "level 7", check_export, made.Bank(level=7).export())
         newer = small().export().replace(b'"version":2', b'"version":3')
         self.assertRaisesRegex(verify.Newer, "version 3", check_export, newer)
 

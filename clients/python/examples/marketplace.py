@@ -93,7 +93,7 @@ def month(bank: Bank, approver: Bank, disputes: Bank) -> Iterator[str]:
 
 def main() -> None:
     cluster = Path(sys.argv[1] if len(sys.argv) > 1 else "raftbank-dev", "cluster.json")
-    tokens = [os.environ.get(name) for name in ("APPROVER_TOKEN", "DISPUTES_TOKEN")]
+    tokens = [os.environ.get(name, "") for name in ("APPROVER_TOKEN", "DISPUTES_TOKEN")]
     if not cluster.exists() or not all(tokens):
         sys.exit(__doc__)
     http = json.loads(cluster.read_text())["http"]

@@ -126,10 +126,9 @@ pub(super) async fn reach(client: &NodeClient, wanted: u64) -> Result<u64, Probl
 async fn request(State(app): State<Arc<App>>, caller: Caller, Segment(id): Segment) -> Result<Response, Problem> {
     let (shown, progress, freshness) = shown_now(&app, &caller, &id).await?;
     let client = caller.client().reading(freshness);
-    let (mut row, calendar) =
-        tokio::try_join!(client.resolved(&shown.found), calendar_for(&client, &shown.found.entry))?;
+    let (row, calendar) =
+        tokio::try_join!(super::lookup::row(&caller, &shown.found), calendar_for(&client, &shown.found.entry))?;
     let rights = &caller.token.rights;
-    rights.redact_row(&mut row);
     let mut lines = visible_lines(&caller, &row);
     retain_lines_of(&id, &row.entry.request.id, &mut lines);
     let summary = Summary::of(&row.entry, &lines, &progress, calendar.today(), |account| rights.sees(account));

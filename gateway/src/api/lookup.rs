@@ -126,6 +126,16 @@ pub async fn payment(caller: &Caller, id: &str, freshness: Option<Consistency>) 
     Ok(payment)
 }
 
+/// A request with the holds that it depends on, redacted for the caller.
+///
+/// # Errors
+/// No node responds.
+pub async fn row(caller: &Caller, found: &Found) -> Result<Moved, ApiError> {
+    let mut row = caller.client().resolved(found).await?;
+    caller.token.rights.redact_row(&mut row);
+    Ok(row)
+}
+
 /// Whether the caller may see a request that was found under `id`: it is about one of its accounts, or its own. It
 /// makes no quorum check, so a node that is behind may deny a request whose hold it lacks.
 ///
@@ -187,11 +197,7 @@ impl Visibility {
 async fn visibility(caller: &Caller, id: &RequestId, found: &Found) -> Result<Visibility, ApiError> {
     match access(caller, found) {
         Access::Granted => Ok(Visibility::Visible),
-        Access::ByRow => {
-            let mut row = caller.client().resolved(found).await?;
-            caller.token.rights.redact_row(&mut row);
-            Ok(Visibility::of(caller.token.rights.sees_row(&row)))
-        }
+        Access::ByRow => Ok(Visibility::of(caller.token.rights.sees_row(&row(caller, found).await?))),
         Access::ByEntry => {
             let Some(hold_id) = found.entry.request.operation.ended_hold_of_single_verb() else {
                 return Ok(Visibility::of(caller.sees_entry(id, &found.entry, None)));

@@ -76,11 +76,17 @@ impl Rights {
     /// [`Rights::redact_control`] for a request with the holds that it depends on.
     pub fn redact_row(&self, row: &mut Moved) {
         self.redact_control(&mut row.entry.request);
-        // A refused step has one line with the amount for all payers, and none without its hold.
-        if row.entry.outcome != Outcome::Committed {
-            let sees_all_of = |hold: &Pending| self.sees(&hold.to) || hold.from.iter().all(|payer| self.sees(payer));
-            row.related.retain(|hold| !hold.pending.from.are_several() || sees_all_of(&hold.pending));
+        if row.entry.outcome == Outcome::Committed {
+            return;
         }
+        // A refused step has one line, from its hold's last payer and with the amount for all, and none without its hold.
+        row.related.retain_mut(|related| {
+            let hold = &mut related.pending;
+            if !hold.from.are_several() || hold.from.iter().all(|payer| self.sees(payer)) {
+                return true;
+            }
+            self.sees(&hold.to) && self.visible_hold(hold).map(|visible| *hold = visible).is_some()
+        });
     }
 
     /// A hold as the token may see it, unless it concerns none of its accounts.
@@ -185,7 +191,8 @@ impl Rights {
         }
     }
 
-    /// Removes the account at fault from the failure of a step that may have several sources, unless the token may see that account.
+    /// Removes the account at fault from the failure of a step that may have several sources, unless the token may see
+    /// that account.
     fn redact_blamed_source(&self, transaction: &mut Transaction) {
         let Some(failure) = &mut transaction.failure else { return };
         let step = transaction.steps.get(usize::from(failure.step));

@@ -486,12 +486,15 @@ async fn a_hold_hides_its_other_sources() {
     api.commit("/v1/holds", "open", &held(&["secret:cash", "promo"], "a1", "8.77"));
     assert_eq!(api.post("/v1/holds", "short", &held(&["promo", "secret:cash"], "a1", "999.77")).status, 422);
     // What `shop` must not learn: a source that gave nothing.
-    api.commit("/v1/holds", "unused", &held(&["secret:empty", "promo"], "shop", "3"));
+    api.commit("/v1/holds", "unused", &held(&["secret:empty", "promo", "secret:cash"], "shop", "3"));
+    assert_eq!(api.post("/v1/holds/unused/post", "greedy", &json!({ "amount": "4" })).status, 422);
     api.commit("/v1/holds/unused/post", "paid", &json!({ "amount": "1", "final": false }));
     api.commit("/v1/holds/unused/void", "ended", &json!({}));
 
     let of_promo = ["order", "more", "part", "rest", "back", "small", "excess", "early", "open", "short", "unused"];
-    for (account, role, ids) in [("promo", "pay", &of_promo[..]), ("shop", "spend", &["unused", "paid", "ended"])] {
+    for (account, role, ids) in
+        [("promo", "pay", &of_promo[..]), ("shop", "spend", &["unused", "greedy", "paid", "ended"])]
+    {
         let token = api.add_token_without_ids(&format!("{account} --role {role} --account {account}"));
         let targets: Vec<_> = ids.iter().map(|id| (*id, account)).collect();
         assert_eq!(sweep(&api, &token, &targets), [""; 0], "{account}");

@@ -105,6 +105,7 @@ fn holds_span_accounts(bank: &Bank) -> Result<()> {
     assert_contains(&bank.text("holds lee:cash")?, &["ride", "lee:promo"]);
     let paid = bank.text("capture ride --amount 3 --id ride-paid")?;
     assert_contains(&paid, &["captured 2.00 EUR: lee:promo -> taxi", "captured 1.00 EUR: lee:cash -> taxi"]);
+    assert_contains(&bank.text("statement lee:cash")?, &["captures ride"]);
     assert_eq!(effects(&bank.json("refund ride-paid 1.50")?), ["taxi lee:cash 1.00", "taxi lee:promo 0.50"]);
 
     let listed = |bounds: &str| bank.json(&format!("accounts --prefix lee {bounds}"));

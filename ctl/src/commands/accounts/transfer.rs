@@ -82,8 +82,8 @@ impl TransferArgs {
 #[command(after_help = "\
 Use this request's id to capture, adjust or void the hold. `transfer --pending` sends the same request.
 
-With several accounts, each gives what it has available, and only the last may use its overdraft. A capture takes them
-in the same order.
+With several accounts, each gives what it has available, and only the last may use its overdraft. A capture takes \
+them in the same order.
 
 Examples:
   bankctl hold alice bob 40 --id hold-7         # then: capture hold-7, or void hold-7

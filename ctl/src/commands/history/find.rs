@@ -177,7 +177,11 @@ fn row(payment: &Payment, part: &Part) -> [String; 7] {
     let from = part.from.to_string();
     let to = part.to.to_string();
     // Each step of a transaction is a row, and a refund must not look like its sale.
-    let verb = if payment.reverses.is_some() { "refund" } else { describe::verb(payment.verb) };
+    let verb = match payment {
+        Payment { reverses: Some(_), .. } => "refund",
+        Payment { pending: Some(_), .. } => "capture",
+        _ => describe::verb(payment.verb),
+    };
     let verb = format!("{verb}{}", if part.is_forced { " (forced)" } else { "" });
     [payment.date.to_string(), payment.id.to_string(), verb, from, to, part.amount.to_string(), memo]
 }

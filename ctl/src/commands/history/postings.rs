@@ -70,10 +70,12 @@ impl PostingWriter {
 }
 
 /// Explains a step that the verb and the change alone do not.
-fn step_note(Posting { kind, pending, amount, .. }: &Posting) -> Option<String> {
+fn step_note(Posting { leg, kind, pending, amount, .. }: &Posting) -> Option<String> {
     Some(match ((*kind)?, pending) {
         (LineKind::Adjust, Some(hold)) => format!("adjusts {hold} to {}", (*amount)?),
         (LineKind::PartialCapture, Some(hold)) => format!("captures part of {hold}"),
+        (LineKind::Capture, Some(hold)) if leg.is_some() => format!("captures {hold}"),
+        (LineKind::Void, Some(hold)) if leg.is_some() => format!("releases {hold}"),
         (LineKind::Open, _) => "opens the account".to_owned(),
         (LineKind::Draw, _) if amount.is_none() => "draws nothing".to_owned(),
         _ => return None,

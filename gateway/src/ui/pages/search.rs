@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::accounts;
 use super::payments::{Row, table};
-use crate::api::lookup::found;
+use crate::api::lookup::{self, found};
 use crate::api::search::find;
 use crate::app::App;
 use crate::position::Position;
@@ -244,8 +244,7 @@ async fn fold_captured_holds(visitor: &Visitor, rows: &mut Vec<Row>, queries: &[
     for row in std::mem::take(rows) {
         if is_captured_hold(&row) {
             let client = visitor.caller.client();
-            let mut capture = client.resolved(&client.look_up_entry(&row.summary.ended_by[0]).await?).await?;
-            rights.redact_row(&mut capture);
+            let capture = lookup::row(&visitor.caller, &client.look_up_entry(&row.summary.ended_by[0]).await?).await?;
             if queries.iter().any(|query| Matcher::new(query).restricted(&sees).matches_row(&capture)) {
                 continue;
             }
@@ -262,7 +261,7 @@ async fn by_id(visitor: &Visitor, q: &str) -> Result<Option<(RequestId, Moved)>,
     spellings.extend([q.to_lowercase(), q.to_uppercase()].into_iter().filter(|other| other != q));
     for id in spellings.iter().filter_map(|text| RequestId::parse(text).ok()) {
         match found(&visitor.caller, &id).await {
-            Ok(found) => return Ok(Some((id, visitor.caller.client().resolved(&found).await?))),
+            Ok(found) => return Ok(Some((id, lookup::row(&visitor.caller, &found).await?))),
             Err(problem) if [403, 404].contains(&problem.status) => {}
             Err(problem) => return Err(problem),
         }

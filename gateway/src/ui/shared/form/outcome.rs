@@ -12,6 +12,7 @@ use tokio::time::timeout;
 
 use super::input::SENT;
 use super::{Action, Input};
+use crate::api::lookup;
 use crate::problem::Problem;
 use crate::ui::shared::activity::{kind, subject, summary};
 use crate::ui::shared::layout::{page, request, text, time};
@@ -47,8 +48,7 @@ pub async fn already_done<A: Action>(
     found: &Found,
     is_reused: bool,
 ) -> Result<Response, Problem> {
-    let mut moved = visitor.caller.client().resolved(found).await?;
-    visitor.caller.token.rights.redact_row(&mut moved);
+    let moved = lookup::row(&visitor.caller, found).await?;
     let (label, origin) = A::origin(input);
     let own = &moved.entry.request;
     let body = html! {

@@ -69,6 +69,11 @@ impl Review {
     fn draw(&self, visitor: &Visitor, confirmation: &Markup) -> Markup {
         let Self { entry, holds, warnings, effect, details, balances, .. } = self;
         let lines = entry.lines(holds);
+        let is_divided = match &entry.request.steps()[..] {
+            [Step::Hold { from, .. }] => from.len() > 1,
+            [Step::Post { .. } | Step::PartialPost { .. }] => holds.iter().any(|hold| hold.pending.from.are_several()),
+            _ => false,
+        };
         let pays = |name: &Account| lines.iter().any(|line| *line.from == *name) && !name.is_world();
         let overdrawn = balances.iter().filter(|after| pays(&after.name) && after.available() < 0);
         let overdrawn = overdrawn.map(|after| format!("account {} will be overdrawn", after.name));
@@ -81,6 +86,7 @@ impl Review {
                     @if !line.memo.is_empty() { p.faint.name { (text(line.memo)) } }
                 } }
                 (effect)
+                @if is_divided { p.faint { "The total is fixed. Each account's part is worked out again when you confirm." } }
                 dl {
                     @if let [Step::Hold { timeout_ms, four_eyes, .. }] = &entry.request.steps()[..] {
                         dt { "Type" }

@@ -26,6 +26,7 @@ use crate::ui::shared::session::Visitor;
 pub(super) fn form(params: &ReportParams, last: Day, mistake: Option<&Mistake>) -> Markup {
     html! { form.inline action="/month-end#trial-balance" {
         (hidden(&[("from", &params.from), ("account", &params.account), ("group", &params.group)]))
+        (hidden(&[("exclude", &params.exclude)]))
         (Field::new("at", "Date", Kind::Date, &params.at, mistake).or(&last))
         (Field::new("under", "Prefix", Kind::Name, &params.under, mistake))
         button { "Show" }
