@@ -154,7 +154,8 @@ impl Caller {
         rights.sees_request(request, &lines)
     }
 
-    /// The current state of a hold as the token may see it, and its metadata. It fails where a capture would, so that it discloses no more.
+    /// The current state of a hold as the token may see it, and its metadata. It fails where a capture would, so that
+    /// it discloses no more.
     ///
     /// # Errors
     /// It does not exist, the caller has no access to it, or no node responds.

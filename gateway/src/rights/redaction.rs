@@ -28,8 +28,8 @@ impl Rights {
         is_control(verb) && (verb != "attest" || self.has(Role::Spend))
     }
 
-    /// Removes the author and metadata of a control request, and the other sources of draws and holds. Every recorded request
-    /// passes through here before anything is shown of it.
+    /// Removes the author and metadata of a control request, and the other sources of draws and holds. Every recorded
+    /// request passes through here before anything is shown of it.
     pub fn redact_control(&self, request: &mut Request) {
         let opens = request.transaction().is_some_and(|all| only_opens(all.steps.iter().map(Step::op)));
         if !self.sees_all() && (opens || self.hides_details(request.verb())) {

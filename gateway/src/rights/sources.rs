@@ -79,7 +79,8 @@ impl Rights {
         if row.entry.outcome == Outcome::Committed {
             return;
         }
-        // A refused step has one line, from its hold's last payer and with the amount for all, and none without its hold.
+        // A refused step has one line, from its hold's last payer and with the amount for all, and none without its
+        // hold.
         row.related.retain_mut(|related| {
             let hold = &mut related.pending;
             if !hold.from.are_several() || hold.from.iter().all(|payer| self.sees(payer)) {
@@ -94,7 +95,8 @@ impl Rights {
         hold.visible_to(|account| self.sees(account))
     }
 
-    /// Removes what a payment or its hold took from accounts that the token may not see, and the totals that include it.
+    /// Removes what a payment or its hold took from accounts that the token may not see, and the totals that include
+    /// it.
     pub fn redact_refundable(&self, Shown { hold, refundable, returned, .. }: &mut Shown) {
         *hold = hold.take().and_then(|hold| hold.visible_to(|account| self.sees(account)));
         let count = refundable.len();

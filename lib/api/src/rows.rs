@@ -28,7 +28,7 @@ pub struct Posting {
     #[serde(with = "verb_byte")]
     pub verb: VerbName,
     /// The kind of step; `None` for a request that opens, closes, freezes or otherwise manages the account. A step that
-    /// opens the account, or a draw that moved nothing, has a kind but no amount. So has the refused refund of a draw,
+    /// opens the account, or a draw that moved nothing, has a kind but no amount. So has a refused refund or capture
     /// for one of several sources, because the amount would reveal what the others paid.
     pub kind: Option<LineKind>,
     /// The request's outcome.

@@ -1,8 +1,8 @@
 //! Everything that reads the past: blocks, proofs, history, statements, search and past balances.
 //!
 //! A node serves a request with [`answer`], which reads from a [`Source`] and replies through a [`Sink`]. Reports come
-//! as pages of finished [`Posting`](raftbank_api::Posting)s and [`Payment`](raftbank_api::Payment)s, which a client
-//! only converts with [`wire`]. Nothing here touches a socket or a disk.
+//! as pages of finished [`Posting`](raftbank_api::Posting)s and [`Payment`](raftbank_api::Payment)s.
+//! Nothing here touches a socket or a disk.
 #![forbid(unsafe_code)]
 
 mod account_metadata;

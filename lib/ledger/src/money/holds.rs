@@ -91,8 +91,8 @@ impl Pending {
         Self { status, expires_ms, from, to, amount, posted: 0, partial: 0, ended_by: None, not_by: None }
     }
 
-    /// Canonical bytes, the value in the state tree: status, deadline, payers, payee, amount, posted amount, `ended_by`,
-    /// `not_by`, and `partial` unless it is 0.
+    /// Canonical bytes, the value in the state tree: status, deadline, payers, payee, amount, posted amount,
+    /// `ended_by`, `not_by`, and `partial` unless it is 0.
     pub fn encode(&self) -> Vec<u8> {
         let ended_by = self.ended_by.as_ref().map_or("", RequestId::as_str);
         let mut out = Vec::new();

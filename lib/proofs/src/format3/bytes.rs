@@ -81,7 +81,7 @@ pub fn transaction_root(entries: &[Entry]) -> Hash {
 pub fn hold_leaf(hold: &Pending) -> Hash {
     let mut out = Writer(vec![hold.status.byte()]);
     out.u64(hold.expires_ms);
-    out.payment(&hold.from.first(), &hold.to, hold.amount);
+    out.payment(hold.from.first(), &hold.to, hold.amount);
     out.u64(hold.posted);
     Hash::of(&[&out.0])
 }

@@ -1,7 +1,7 @@
 //! How much of each posting has been refunded.
 //!
-//! A posting's refunded amount is what it paid minus what can still be refunded of it. So the refunds of a draw or capture
-//! show on its last source first, and a refund by a hold's id shows on the hold's oldest captures.
+//! A posting's refunded amount is what it paid minus what can still be refunded of it. So the refunds of a draw or
+//! capture show on its last source first, and a refund by a hold's id shows on the hold's oldest captures.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;

@@ -1,8 +1,8 @@
 //! Refund totals. The state tree has a leaf for each payment that was refunded in part or in full.
 //!
 //! A refund quotes only a transaction's steps, which say neither what its draws and partial posts took from each
-//! source nor where those posts lie among their hold's captures, so that is kept here too. Until the first refund it has
-//! no leaf and, like a finished hold, takes no memory once it is archived.
+//! source nor where those posts lie among their hold's captures, so that is kept here too. Until the first refund it
+//! has no leaf and, like a finished hold, takes no memory once it is archived.
 
 mod covered;
 
@@ -123,8 +123,8 @@ impl Returned {
         total
     }
 
-    /// Canonical bytes, the value in the state tree: draws or repayments if any, amount, id of the latest refund, and then parts or
-    /// covered captures.
+    /// Canonical bytes, the value in the state tree: draws or repayments if any, amount, id of the latest refund, and
+    /// then parts or covered captures.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         if !self.drawn.is_empty() {
