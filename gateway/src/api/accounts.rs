@@ -147,7 +147,7 @@ async fn list(
     let query = AccountQuery { after, limit, patterns, balances, ..AccountQuery::default() };
     let AccountPage { height, rows, more, sums, frozen } = match at {
         None => app.accounts(query, rights).await?,
-        Some(at) => accounts_at(&caller, &query, &prefix.unwrap_or_default(), at).await?,
+        Some(at) => accounts_at(&caller, query, at).await?,
     };
     let next = if more > 0 { rows.last().map(|(name, _)| name.to_string()) } else { None };
     let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
@@ -160,30 +160,14 @@ async fn list(
 }
 
 /// One page of the trial balance at a point in the past.
-async fn accounts_at(
-    caller: &Caller,
-    query: &AccountQuery,
-    prefix: &ReportPrefix,
-    at: When,
-) -> Result<AccountPage, Problem> {
-    let client = caller.client();
+async fn accounts_at(caller: &Caller, query: AccountQuery, at: When) -> Result<AccountPage, Problem> {
+    let rights = &caller.token.rights;
     let _permit = caller.long_read().await?;
-    let mut rows = Vec::new();
-    let mut more = 0;
-    let scan = client.scan_accounts(
-        Some(at),
-        |_, _| {},
-        |row| {
-            let name = row.account.as_str();
-            let is_wanted =
-                prefix.matches(&row.account) && query.balances.includes(row.state.balance, row.state.asset.decimals());
-            if name > query.after.as_str() && is_wanted && caller.token.rights.sees(&row.account) {
-                if rows.len() < query.limit as usize { rows.push((row.account, row.state)) } else { more += 1 }
-            }
-        },
-    );
-    let (height, sums) = scan.await?;
-    Ok(AccountPage { height, rows, more, sums, frozen: Default::default() })
+    let patterns = rights.patterns_within(&query.patterns);
+    let mut page = caller.client().account_page_at(AccountQuery { patterns, ..query }, at).await?;
+    // The node has filtered already, but access is this gateway's decision.
+    page.rows.retain(|(name, _)| rights.sees(name));
+    Ok(page)
 }
 
 /// Get a balance.

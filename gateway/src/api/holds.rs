@@ -8,7 +8,7 @@ use axum::extract::Query;
 use raftbank_client::bodies::{
     HoldBody, HoldsBody, NewMetadata, NewStep, Sources, null_as_default, optional_amount, pairs,
 };
-use raftbank_client::ledger::{Account, RequestId};
+use raftbank_client::ledger::{HoldList, RequestId};
 use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -155,7 +155,7 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
             Some(cursor.ok_or_else(wrong)?)
         }
     };
-    let page = open_holds(&caller, of.as_ref(), after).await?;
+    let page = open_holds(&caller, of.clone().map(HoldList::Of).as_ref(), after).await?;
     let next = page.next.as_ref().map(|(ms, id)| format!("{ms}-{id}"));
     Ok(Json(HoldsPage { page: HoldsBody::new(&page, of.as_ref()), next }))
 }
@@ -178,14 +178,18 @@ async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldBody>
 /// The account does not exist, or no node responds.
 pub async fn open_holds(
     caller: &Caller,
-    of: Option<&Account>,
+    list: Option<&HoldList>,
     mut after: Option<(u64, String)>,
 ) -> Result<Held, Problem> {
     let client = caller.client();
     let rights = &caller.token.rights;
     let client = client.catch_up().await?;
     loop {
-        let page = client.held(of.map(ToString::to_string), after).await;
+        let page = match list {
+            Some(HoldList::AwaitingApproval) => client.awaiting_approval(after).await,
+            Some(HoldList::Of(account)) => client.held(Some(account.to_string()), after).await,
+            None => client.held(None, after).await,
+        };
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
         page.rows.retain_mut(|(_, hold)| rights.visible_hold(hold).map(|visible| *hold = visible).is_some());
         if !page.rows.is_empty() || page.next.is_none() {

@@ -20,6 +20,8 @@ pub struct AccountQuery {
     pub balances: BalanceRange,
     /// Maximum number of rows to return. Capped at [`ACCOUNT_ROWS_MAX`].
     pub limit: u32,
+    /// Count all further matches of `contains` and `balances`, which takes a pass over the accounts.
+    pub counts_rest: bool,
     /// Also sum the matching accounts of all pages.
     pub with_totals: bool,
 }
@@ -51,7 +53,7 @@ pub struct AccountPageReply {
     pub height: u64,
     /// Names and encoded states, in name order. Includes `world` accounts that were never used.
     pub accounts: Vec<(String, Vec<u8>)>,
-    /// How many more accounts match.
+    /// How many more accounts match. It may be too low, but not 0, unless the query has `counts_rest`.
     pub more: u64,
     /// For each asset, an encoded account state whose balance is the sum over all accounts, matching or not.
     pub sums: Vec<Vec<u8>>,
@@ -62,7 +64,7 @@ pub struct AccountPageReply {
 impl AccountQuery {
     /// Picks the page out of `rows`, which may come in any order, in one pass. Also returns how many more match.
     pub fn select<'a, T>(&self, rows: impl Iterator<Item = (&'a str, T)>) -> (Vec<(&'a str, T)>, u64) {
-        let limit = ACCOUNT_ROWS_MAX.min(self.limit as usize);
+        let limit = self.rows_max();
         let patterns = Patterns::new(&self.patterns);
         // The heap's top is the last name of the page so far, with its slot in `values`.
         let mut names = BinaryHeap::new();
@@ -85,13 +87,13 @@ impl AccountQuery {
         (values, more)
     }
 
-    /// All of `rows` that match, whatever the cursor and the limit.
-    pub fn matching<'a, T>(&self, rows: impl Iterator<Item = (&'a str, T)>) -> impl Iterator<Item = T> {
-        let patterns = Patterns::new(&self.patterns);
-        rows.filter(move |(name, _)| self.is_part_of(name) && patterns.allow(name)).map(|(_, value)| value)
+    /// The limit with its cap.
+    pub fn rows_max(&self) -> usize {
+        ACCOUNT_ROWS_MAX.min(self.limit as usize)
     }
 
-    fn is_part_of(&self, name: &str) -> bool {
+    /// Whether a name has [`AccountQuery::contains`].
+    pub fn is_part_of(&self, name: &str) -> bool {
         let part = self.contains.as_bytes();
         part.is_empty() || name.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
     }

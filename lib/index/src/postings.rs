@@ -244,6 +244,19 @@ impl View {
         Ok(self.decoded_through(account, position)?.and_then(|row| row.closing))
     }
 
+    /// [`View::account_state`] for each of these accounts, which are sorted.
+    pub(crate) fn account_states(
+        &self,
+        accounts: &[&Account],
+        position: Position,
+    ) -> Result<Vec<Option<AccountState>>, Error> {
+        let position = position.min(Position::end_of(self.height()));
+        let rows = self.last_rows(keys::POSTINGS, accounts, position.0, position.height())?;
+        rows.iter()
+            .map(|row| row.as_ref().map_or(Ok(None), |row| Ok(decode(row, position, true, drop)?.closing)))
+            .collect()
+    }
+
     /// The lines of the account's history up to and including a position. Reads one row for each flush.
     pub(crate) fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {
         let mut lines = 0;

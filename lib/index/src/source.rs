@@ -141,8 +141,16 @@ impl Source for View {
         Ok(self.lines_through(account, position)?)
     }
 
-    fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, QueryError> {
-        Ok(self.date_correction(account, day)?)
+    fn account_states(
+        &self,
+        accounts: &[&Account],
+        through: Position,
+    ) -> Result<Vec<Option<AccountState>>, QueryError> {
+        Ok(self.account_states(accounts, through)?)
+    }
+
+    fn date_corrections(&self, accounts: &[&Account], day: Day) -> Result<Vec<Balance>, QueryError> {
+        Ok(self.date_corrections(accounts, day)?)
     }
 
     fn refunds(

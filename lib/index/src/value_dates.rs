@@ -103,17 +103,17 @@ pub fn fold_corrections(row: &[u8]) -> Result<Vec<u8>, Error> {
 }
 
 impl View {
-    /// The balance by value date at the end of a day, minus the booked balance then.
-    pub(crate) fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error> {
-        let mut sum = 0;
-        self.scan_prefix(&keys::named(keys::CORRECTIONS, account.as_str()), self.height(), |(_, row)| {
-            corrections(&row, |height, other, change| {
+    /// See [`raftbank_query::Source::date_corrections`].
+    pub(crate) fn date_corrections(&self, accounts: &[&Account], day: Day) -> Result<Vec<Balance>, Error> {
+        let mut sums = vec![0; accounts.len()];
+        self.scan_accounts(keys::CORRECTIONS, accounts, 0..=self.height(), |at, (_, row)| {
+            corrections(row, |height, other, change| {
                 if height <= self.height() && other <= day.number() {
-                    sum += change;
+                    sums[at] += change;
                 }
             })
         })?;
-        Ok(sum)
+        Ok(sums)
     }
 
     /// See [`raftbank_query::Source::dated_mentions`].

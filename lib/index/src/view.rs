@@ -14,6 +14,8 @@ use crate::{Error, keys};
 
 /// Rows that are copied out of the memtable at a time. Its lock is never held while a client is served.
 const ROWS_PER_LOCK: usize = 32;
+/// A seek reads a table's blocks anew, and so costs about as much as reading this many rows in sequence.
+const ROWS_PER_SEEK: usize = 32;
 
 /// The index up to one block. Later flushes and merges do not affect it.
 #[derive(Clone)]
@@ -216,22 +218,72 @@ impl View {
         mut each: impl FnMut(usize, &Row) -> Result<(), E>,
     ) -> Result<(), E> {
         let prefixes: Vec<_> = accounts.iter().map(|account| keys::named(kind, account.as_str())).collect();
+        let prefixes: Vec<_> = prefixes.iter().map(Vec::as_slice).collect();
+        for part in self.parts_with(&prefixes, heights, false) {
+            self.scan_part(part, &prefixes, |at, row| each(at, row).map(|()| true))?;
+        }
+        Ok(())
+    }
+
+    /// [`View::last_row`] for each of these accounts, which are sorted.
+    pub(crate) fn last_rows(
+        &self,
+        kind: u8,
+        accounts: &[&Account],
+        suffix: u64,
+        last: u64,
+    ) -> Result<Vec<Option<Row>>, Error> {
+        let prefixes: Vec<_> = accounts.iter().map(|account| keys::named(kind, account.as_str())).collect();
+        let mut found = vec![None; accounts.len()];
+        let mut read = vec![0; accounts.len()];
+        let mut open: Vec<_> = (0..accounts.len()).collect();
+        let prefixes_of = |open: &[usize]| open.iter().map(|at| &prefixes[*at][..]).collect::<Vec<_>>();
+        for part in self.parts_with(&prefixes_of(&open), 0..=last, true) {
+            self.scan_part(part, &prefixes_of(&open), |position, row| {
+                let at = open[position];
+                if keys::suffix(&row.0) <= suffix {
+                    found[at] = Some(row.clone());
+                }
+                read[at] += 1;
+                Ok::<_, Error>(read[at] < ROWS_PER_SEEK)
+            })?;
+            open.retain(|at| found[*at].is_none() && read[*at] < ROWS_PER_SEEK);
+        }
+        for at in (0..accounts.len()).filter(|at| read[*at] >= ROWS_PER_SEEK) {
+            found[at] = self.last_row(&prefixes[at], suffix, last)?;
+        }
+        Ok(found)
+    }
+
+    /// The parts that may have rows from the first of these prefixes to the last.
+    fn parts_with(&self, prefixes: &[&[u8]], heights: RangeInclusive<u64>, is_reverse: bool) -> Vec<Part<'_>> {
+        let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Vec::new() };
+        self.parts(&Scan { keys: *first..=&end_of(last)[..], heights, is_reverse })
+    }
+
+    /// Visits a part's rows with these prefixes in key order. `each` returns false to skip the rest of a prefix.
+    fn scan_part<E: From<Error>>(
+        &self,
+        part: Part<'_>,
+        prefixes: &[&[u8]],
+        mut each: impl FnMut(usize, &Row) -> Result<bool, E>,
+    ) -> Result<(), E> {
         let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
-        let end = [&last[..], &[0xff; 16]].concat();
-        for part in self.parts(&Scan { keys: &first[..]..=&end[..], heights, is_reverse: false }) {
-            let mut rows = self.rows_of(part, first, &end, false);
-            let mut at = 0;
-            while let Some(row) = rows.next().transpose()? {
-                if !row.0.starts_with(&prefixes[at]) {
-                    at += prefixes[at..].iter().take_while(|prefix| prefix[..] <= row.0[..]).count().saturating_sub(1);
-                }
-                if row.0.starts_with(&prefixes[at]) {
-                    each(at, &row)?;
-                } else {
-                    // The range ends with the last account's rows, so another account follows.
-                    at += 1;
-                    rows = self.rows_of(part, &prefixes[at], &end, false);
-                }
+        let end = end_of(last);
+        let mut rows = self.rows_of(part, first, &end, false);
+        let mut at = 0;
+        let mut foreign = 0;
+        while let Some(row) = rows.next().transpose()? {
+            if !row.0.starts_with(prefixes[at]) {
+                at += prefixes[at..].iter().take_while(|prefix| prefix[..] <= row.0[..]).count().saturating_sub(1);
+            }
+            let is_wanted = row.0.starts_with(prefixes[at]);
+            foreign = if is_wanted { 0 } else { foreign + 1 };
+            if foreign == ROWS_PER_SEEK || is_wanted && !each(at, &row)? {
+                at += 1;
+                foreign = 0;
+                let Some(next) = prefixes.get(at) else { break };
+                rows = self.rows_of(part, next, &end, false);
             }
         }
         Ok(())
@@ -244,7 +296,7 @@ impl View {
         last: u64,
         mut each: impl FnMut(Row) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let end = [prefix, &[0xff; 16]].concat();
+        let end = end_of(prefix);
         self.scan(&Scan { keys: prefix..=&end[..], heights: 0..=last, is_reverse: false }, |row| {
             each(row).map(|()| true)
         })
@@ -280,4 +332,9 @@ impl View {
 
 pub(crate) fn read(memtable: &RwLock<Memtable>) -> RwLockReadGuard<'_, Memtable> {
     memtable.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A key after all that have this prefix.
+fn end_of(prefix: &[u8]) -> Vec<u8> {
+    [prefix, &[0xff; 16]].concat()
 }

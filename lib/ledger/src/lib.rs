@@ -50,6 +50,7 @@ pub use money::accounts::AccountSnapshot;
 pub use money::amount::{Amount, AmountError, BALANCE_MAX, Balance};
 pub use money::asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 pub use money::controls::{FROZEN, FROZEN_PREFIX, PERIOD_KEY, closed_through, frozen_key};
+pub use money::hold_lists::HoldList;
 pub use money::holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
 pub use money::ids::{IdRecord, Ids};
 pub use money::ledger::{

@@ -1,15 +1,12 @@
 //! Lists of accounts. They are built from a snapshot on a blocking thread, so the node keeps committing meanwhile.
 
-use std::sync::{Arc, Mutex, PoisonError};
-
-use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, BalanceRange, NodeReply};
+use raftbank_api::{
+    ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, BalanceRange, NodeReply, Patterns,
+};
 use raftbank_ledger::{Account, AccountSnapshot, AccountState, Totals};
 
 use crate::sink::deliver;
-use crate::{Error, ReportPrefix, Sink};
-
-/// Each page scans up to this many new accounts before they are merged into the name order.
-const UNSORTED_MAX: usize = 16_384;
+use crate::{Directory, Error, ReportPrefix, Sink};
 
 /// Sends rows in messages of bounded size, at least one so that the client learns the height. Returns the final
 /// reply.
@@ -30,77 +27,72 @@ pub(crate) fn stream(
     }
 }
 
-/// Streams every account in name order.
-pub fn all(snapshot: &AccountSnapshot, sink: &impl Sink) -> Result<NodeReply, Error> {
-    let mut rows: Vec<_> = snapshot.rows().map(|(account, state)| (account.as_str(), state)).collect();
-    rows.sort_unstable_by_key(|(name, _)| *name);
-    stream(snapshot.height, rows.into_iter().map(encoded).map(Ok), sink)
+/// Streams the accounts under a [`ReportPrefix`] in name order.
+///
+/// # Errors
+/// The prefix is invalid, or the client has disconnected.
+pub fn all(accounts: &Directory<'_>, prefix: &str, sink: &impl Sink) -> Result<NodeReply, Error> {
+    let rows = accounts.select(&ReportPrefix::parse(prefix)?.patterns(), "").rows();
+    stream(accounts.snapshot.height, rows.map(|(account, state)| Ok(encoded((account.as_str(), state)))), sink)
 }
 
-/// The accounts' numbers in name order, so that a page need not look at all of them. Accounts are never removed or
-/// renamed, so the order stays valid and only lacks the newest ones.
-#[derive(Debug, Default)]
-pub struct NameOrder(Mutex<Arc<Vec<u32>>>);
-
-impl NameOrder {
-    /// The order of all but at most `UNSORTED_MAX` accounts of the snapshot. It may include newer ones.
-    fn of(&self, snapshot: &AccountSnapshot) -> Arc<Vec<u32>> {
-        let mut sorted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if snapshot.count() as usize > sorted.len() + UNSORTED_MAX {
-            let mut numbers: Vec<u32> = sorted.iter().copied().chain(sorted.len() as u32..snapshot.count()).collect();
-            // The stable sort merges the sorted part in linear time.
-            numbers.sort_by_key(|number| snapshot.row(*number).0);
-            *sorted = Arc::new(numbers);
-        }
-        Arc::clone(&sorted)
+/// One page of the current balances.
+pub fn page(accounts: &Directory<'_>, query: &AccountQuery) -> NodeReply {
+    let snapshot = accounts.snapshot;
+    let wanted = |(account, state): &(&Account, AccountState)| is_wanted(query, account, *state);
+    let selection = accounts.select(&query.patterns, &query.after);
+    let is_filtered = !query.contains.is_empty() || query.balances != BalanceRange::default();
+    let mut rows = Vec::new();
+    let mut skipped = 0;
+    if is_filtered && query.counts_rest {
+        accounts.visit(&query.patterns, |account, state| rows.extend(Some((account, state)).filter(wanted)));
+    } else {
+        let count = selection.count();
+        rows.extend(selection.rows().filter(wanted).take(query.rows_max() + 1));
+        skipped = if is_filtered { 0 } else { count - rows.len() as u64 };
     }
-
-    /// Sorts ahead of the first page.
-    pub fn prepare(&self, snapshot: &AccountSnapshot) {
-        self.of(snapshot);
-    }
+    rows.extend(unused_worlds(snapshot).filter(wanted));
+    let (rows, more) = query.select(rows.into_iter().map(|(account, state)| (account.as_str(), state)));
+    let totals = query.with_totals.then(|| totals(accounts, query).encode());
+    NodeReply::AccountPage(AccountPageReply { totals, ..page_of(snapshot, rows, more + skipped) })
 }
 
-/// One page, with the sums over all accounts. Only a filter makes it look at all of them.
-pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery) -> NodeReply {
-    let is_whole = query.contains.is_empty() && query.patterns.is_empty() && query.balances == BalanceRange::default();
-    let order = is_whole.then(|| order.of(snapshot));
-    let sorted =
-        order.as_deref().filter(|sorted| sorted.len() <= snapshot.count() as usize).map_or(&[][..], Vec::as_slice);
-    let later = &sorted[sorted.partition_point(|number| snapshot.row(*number).0.as_str() <= query.after.as_str())..];
-    let (next, skipped) = later.split_at(later.len().min(ACCOUNT_ROWS_MAX.min(query.limit as usize)));
-    let numbers = next.iter().copied().chain(sorted.len() as u32..snapshot.count());
-    let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
-    let rows = numbers.map(|number| snapshot.row(number)).chain(unused.clone());
-    let (rows, more) = query.select(within(query.balances, rows));
+/// Whether an account passes the filters other than the cursor and the patterns.
+pub(crate) fn is_wanted(query: &AccountQuery, account: &Account, state: AccountState) -> bool {
+    query.is_part_of(account.as_str()) && query.balances.includes(state.balance, state.asset.decimals())
+}
+
+/// A page with the snapshot's height and sums.
+pub(crate) fn page_of(snapshot: &AccountSnapshot, rows: Vec<(&str, AccountState)>, more: u64) -> AccountPageReply {
     let mut sums = snapshot.sums.clone();
-    for (_, state) in unused {
+    for (_, state) in unused_worlds(snapshot) {
         _ = sums.entry(state.asset).or_default();
     }
-    NodeReply::AccountPage(AccountPageReply {
+    AccountPageReply {
         height: snapshot.height,
         accounts: rows.into_iter().map(encoded).collect(),
-        more: more + skipped.len() as u64,
+        more,
         sums: sums.into_iter().map(|(asset, sum)| AccountState::new(asset, 0).with_balance(sum).encode()).collect(),
-        totals: query.with_totals.then(|| totals(snapshot, query).encode()),
-    })
+        totals: None,
+    }
 }
 
-fn within<'a>(
-    range: BalanceRange,
-    rows: impl Iterator<Item = (&'a Account, AccountState)>,
-) -> impl Iterator<Item = (&'a str, AccountState)> {
-    let rows = rows.filter(move |(_, state)| range.includes(state.balance, state.asset.decimals()));
-    rows.map(|(account, state)| (account.as_str(), state))
+fn unused_worlds(snapshot: &AccountSnapshot) -> impl Iterator<Item = (&Account, AccountState)> {
+    snapshot.unused_worlds.iter().map(|(account, state)| (account, *state))
 }
 
 /// The sums over the accounts of all pages.
-fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> Totals {
-    let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
-    let rows = within(query.balances, snapshot.rows().chain(unused));
+fn totals(accounts: &Directory<'_>, query: &AccountQuery) -> Totals {
     let mut totals = Totals::default();
-    for state in query.matching(rows) {
-        totals.add(state);
+    let mut add = |account: &Account, state| {
+        if is_wanted(query, account, state) {
+            totals.add(state);
+        }
+    };
+    accounts.visit(&query.patterns, &mut add);
+    let patterns = Patterns::new(&query.patterns);
+    for (world, state) in unused_worlds(accounts.snapshot).filter(|(world, _)| patterns.allow(world.as_str())) {
+        add(world, state);
     }
     totals
 }
@@ -109,13 +101,10 @@ fn totals(snapshot: &AccountSnapshot, query: &AccountQuery) -> Totals {
 ///
 /// # Errors
 /// The prefix is invalid.
-pub fn totals_under(snapshot: &AccountSnapshot, prefix: &str) -> Result<NodeReply, Error> {
-    let prefix = ReportPrefix::parse(prefix)?;
+pub fn totals_under(accounts: &Directory<'_>, prefix: &str) -> Result<NodeReply, Error> {
     let mut totals = Totals::default();
-    for (_, state) in snapshot.rows().filter(|(account, _)| prefix.matches(account)) {
-        totals.add(state);
-    }
-    Ok(NodeReply::Totals { height: snapshot.height, totals: totals.encode() })
+    accounts.visit(&ReportPrefix::parse(prefix)?.patterns(), |_, state| totals.add(state));
+    Ok(NodeReply::Totals { height: accounts.snapshot.height, totals: totals.encode() })
 }
 
 fn encoded((name, state): (&str, AccountState)) -> (String, Vec<u8>) {

@@ -137,8 +137,11 @@ pub trait Source {
     /// The sum of [`Mention::lines`] up to and including a position.
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error>;
 
-    /// The balance by value date at the end of a day, minus the booked balance then.
-    fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error>;
+    /// [`Source::account_state`] of many accounts in one pass. They are sorted.
+    fn account_states(&self, accounts: &[&Account], through: Position) -> Result<Vec<Option<AccountState>>, Error>;
+
+    /// For each of these sorted accounts: its balance by value date at the end of a day, minus its booked balance then.
+    fn date_corrections(&self, accounts: &[&Account], day: Day) -> Result<Vec<Balance>, Error>;
 
     /// Visits the committed refunds of a payment in chain order.
     fn refunds(&self, payment: &RequestId, each: &mut dyn FnMut(Position) -> Result<(), Error>) -> Result<(), Error>;

@@ -78,7 +78,9 @@ async fn client_reads_freezes_annotations_and_changed_holds() {
     let page = node.account_page(AccountQuery { patterns, limit: 9, ..AccountQuery::default() }).await.unwrap();
     assert_eq!(page.frozen, BTreeSet::from([1, 1_199].map(account)));
     let mut scanned = BTreeSet::new();
-    let scan = node.scan_accounts(None, |_, _| {}, |row| scanned.extend(row.is_frozen.then_some(row.account)));
+    let all_names = Default::default();
+    let scan =
+        node.scan_accounts(&all_names, None, |_, _| {}, |row| scanned.extend(row.is_frozen.then_some(row.account)));
     scan.await.unwrap();
     assert_eq!(scanned, frozen);
 

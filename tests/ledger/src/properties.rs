@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use raftbank_codec::hostile::cases;
+use raftbank_ledger::HoldList;
 
 use super::archive::{fetch, restored};
 use super::generator::Generator;
@@ -126,6 +127,7 @@ fn compare(seed: u64) -> Vec<Case> {
 }
 
 fn assert_state_matches(state: &State, model: &Model, seed: u64) {
+    assert_lists_of_holds(state, seed);
     for (account, (balance, _)) in &model.accounts {
         let found = (state.balance(account), state.pendings().held(account), state.is_frozen(account));
         assert_eq!(found, (Some(*balance), model.held(account), model.frozen.contains(account)), "seed {seed}");
@@ -135,6 +137,21 @@ fn assert_state_matches(state: &State, model: &Model, seed: u64) {
     let expected = model.holds.iter();
     let expected = expected.map(|(id, hold)| (id, hold.ended.is_none(), hold.amount(), hold.captured, hold.expires_ms));
     assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>(), "seed {seed}");
+}
+
+/// A list has its open holds, and no deadline that none of them has.
+fn assert_lists_of_holds(state: &State, seed: u64) {
+    let holds = state.pendings();
+    let named = holds.rows().values().flat_map(|hold| hold.accounts().cloned().map(HoldList::Of));
+    for list in named.chain([HoldList::AwaitingApproval]).collect::<BTreeSet<_>>() {
+        let members = holds.open().filter(|(_, hold)| match &list {
+            HoldList::Of(account) => hold.accounts().any(|own| own == account),
+            HoldList::AwaitingApproval => hold.not_by.is_some(),
+        });
+        let deadlines: BTreeSet<_> = members.map(|(_, hold)| hold.expires_ms).collect();
+        let expected = holds.open().filter(|(_, hold)| deadlines.contains(&hold.expires_ms));
+        assert!(holds.candidates(&list, None).eq(expected), "seed {seed}: {list:?}");
+    }
 }
 
 /// An entry's verb, and the steps that committed or the one that was refused.

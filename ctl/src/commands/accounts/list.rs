@@ -66,7 +66,7 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
     };
     let mut implicit = Vec::new();
     let visit = |row: ScannedAccount| {
-        if !prefix.matches(&row.account) || !balances.includes(row.state.balance, row.state.asset.decimals()) {
+        if !balances.includes(row.state.balance, row.state.asset.decimals()) {
             return;
         }
         if row.is_implicit {
@@ -76,10 +76,11 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
         }
     };
     let (height, sums) = match at {
-        Some(at) => context.node.scan_accounts(Some(at), progress("accounts"), visit).await?,
-        None => {
-            context.with_spinner(context.node.scan_accounts(None, |_, _| {}, visit)).await.map_err(suggest_local)?
-        }
+        Some(at) => context.node.scan_accounts(&prefix, Some(at), progress("accounts"), visit).await?,
+        None => context
+            .with_spinner(context.node.scan_accounts(&prefix, None, |_, _| {}, visit))
+            .await
+            .map_err(suggest_local)?,
     };
     for account in implicit {
         add(account);

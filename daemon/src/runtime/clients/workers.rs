@@ -14,8 +14,8 @@ use raftbank_api::{
 use raftbank_index::{View, Zone};
 use raftbank_ledger::{Account, AccountState, Hash, State, TIME_ZONE_KEY};
 use raftbank_node::log_record;
-use raftbank_query::listing::{self, NameOrder};
 use raftbank_query::{Error, Source};
+use raftbank_query::{NameOrder, listing};
 use raftbank_store::{SledReader, StoreError};
 use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
@@ -126,7 +126,7 @@ impl Workers {
         let name_order = Arc::<NameOrder>::default();
         let snapshot = state.account_snapshot();
         let order = Arc::clone(&name_order);
-        tokio::task::spawn_blocking(move || order.prepare(&snapshot));
+        tokio::task::spawn_blocking(move || _ = order.of(&snapshot));
         Self {
             reader,
             scrubber,
@@ -245,10 +245,10 @@ impl Workers {
         let zone = zone_of(state);
         let head = state.tip().height;
         // One account needs no snapshot.
-        if let Listing::Accounts { at, only: Some(account) } = request {
+        if let Listing::Account(account, at) = request {
             return self.spawn(&self.short_lists, responder, move |reader, caller| {
                 let view = view(reader, head)?.in_zone(zone);
-                raftbank_query::account_at(&view, &account, at.unwrap_or(head.into()), caller)
+                raftbank_query::account_at(&view, &account, at, caller)
             });
         }
         let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
@@ -259,25 +259,27 @@ impl Workers {
         };
         let pool = match request {
             Listing::Page(_) | Listing::Totals { at: None, .. } => &self.pages,
-            Listing::Turnover(_) => &self.queries,
-            Listing::Accounts { .. } | Listing::Totals { .. } => &self.streams,
+            Listing::PageAt(..) | Listing::Turnover(_) => &self.queries,
+            Listing::Accounts { .. } | Listing::Account(..) | Listing::Totals { .. } => &self.streams,
         };
         let snapshot = state.account_snapshot();
         let order = Arc::clone(&self.name_order);
         self.spawn(pool, responder, move |reader, caller| {
             let _pinned = pinned;
-            let height = snapshot.height;
-            let view = |reader, height| view(reader, height).map(|view| view.in_zone(zone));
+            let view = || view(reader, snapshot.height).map(|view| view.in_zone(zone));
+            let accounts = &order.of(&snapshot);
             match request {
-                Listing::Page(query) => Ok(listing::page(&snapshot, &order, &query)),
-                Listing::Turnover(query) => raftbank_query::turnover(&view(reader, height)?, &snapshot, &query, caller),
-                Listing::Accounts { at: None, .. } => listing::all(&snapshot, caller),
-                Listing::Accounts { at: Some(at), .. } => {
-                    raftbank_query::accounts_at(&view(reader, height)?, &snapshot, at, caller)
+                Listing::Page(query) => Ok(listing::page(accounts, &query)),
+                Listing::PageAt(query, at) => raftbank_query::page_at(&view()?, accounts, &query, at, caller),
+                Listing::Turnover(query) => raftbank_query::turnover(&view()?, accounts, &query, caller),
+                Listing::Accounts { prefix, at: None } => listing::all(accounts, &prefix, caller),
+                Listing::Accounts { prefix, at: Some(at) } => {
+                    raftbank_query::accounts_at(&view()?, accounts, &prefix, at, caller)
                 }
-                Listing::Totals { prefix, at: None } => listing::totals_under(&snapshot, &prefix),
+                Listing::Account(account, at) => raftbank_query::account_at(&view()?, &account, at, caller),
+                Listing::Totals { prefix, at: None } => listing::totals_under(accounts, &prefix),
                 Listing::Totals { prefix, at: Some(at) } => {
-                    raftbank_query::totals_at(&view(reader, height)?, &snapshot, &prefix, at, caller)
+                    raftbank_query::totals_at(&view()?, accounts, &prefix, at, caller)
                 }
             }
         });

@@ -275,7 +275,7 @@ async fn by_name(app: &App, visitor: &Visitor, q: &str) -> Result<Option<Account
         return Ok(None);
     }
     let rights = &visitor.caller.token.rights;
-    let any = AccountQuery { limit: ACCOUNTS_MAX, ..AccountQuery::default() };
+    let any = AccountQuery { limit: ACCOUNTS_MAX, counts_rest: true, ..AccountQuery::default() };
     let mut page = app.accounts(AccountQuery { contains: q.to_owned(), ..any.clone() }, rights).await?;
     let is_exact = |name: &Account| name.as_str().eq_ignore_ascii_case(q);
     if page.more > 0 && !page.rows.iter().any(|(name, _)| is_exact(name)) {

@@ -80,6 +80,8 @@ pub enum StateQuery {
     },
     /// The open holds. Response: `Held`.
     OpenHolds {
+        /// Only those that need a second person's approval.
+        needs_approval: bool,
         /// Only those from or to this account.
         account: Option<String>,
         /// Cursor: `next` of the previous response.
@@ -159,13 +161,18 @@ pub enum IndexQuery {
 pub enum Listing {
     /// One page of the accounts. Response: `AccountPage`.
     Page(AccountQuery),
+    /// One page of the balances at a past point, without totals. Response: `AccountPage`, after any number of
+    /// `Progress`.
+    PageAt(Box<AccountQuery>, When),
     /// The accounts at one point. A stream of `Progress` and `Accounts`, then `End`.
     Accounts {
+        /// The start of the accounts' names.
+        prefix: String,
         /// The point in the chain; `None` for the current state.
         at: Option<When>,
-        /// Only this account.
-        only: Option<String>,
     },
+    /// One account at a past point. The same stream, with no row if the account did not exist.
+    Account(String, When),
     /// The sums of the balances under a prefix. Response: `Totals`, after any number of `Progress`.
     Totals {
         /// The start of the accounts' names.

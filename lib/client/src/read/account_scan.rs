@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::{ApiError, Listing, NodeReply, When};
+use raftbank_api::{AccountQuery, ApiError, Listing, NodeReply, When};
 use raftbank_ledger::{Account, AccountState, Asset, Assets, Balance};
 
-use crate::NodeClient;
 use crate::read::accounts::account_rows;
 use crate::transport::unexpected;
+use crate::{NodeClient, ReportPrefix};
 
 /// A row of a trial balance.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,12 +24,14 @@ pub struct ScannedAccount {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Calls `each` with the rows of a trial balance in name order: now, or at a past point. Returns their height, and the sum of each asset.
+    /// Calls `each` with the accounts under a prefix in name order: now, or at a past point. Returns their height, and
+    /// the sum of each asset over all accounts.
     ///
     /// `each` must not wait for a slow reader: the rows hold up the connection, and the node drops one that stalls.
     /// `progress` receives `(done, total)`, as for [`NodeClient::accounts_at`].
     pub async fn scan_accounts(
         &self,
+        prefix: &ReportPrefix,
         at: Option<When>,
         mut progress: impl FnMut(u64, u64),
         mut each: impl FnMut(ScannedAccount),
@@ -37,7 +39,12 @@ impl NodeClient {
         let node = self.sharing_confirmation().await?;
         let frozen = if at.is_none() { node.all_frozen().await? } else { BTreeSet::new() };
         let mut rows = RowBuilder::new(&node.all_assets().await?, frozen);
-        let mut stream = node.read_stream(Listing::Accounts { at, only: None }).await?;
+        let mut stream = node.read_stream(Listing::Accounts { prefix: prefix.to_string(), at }).await?;
+        let mut each = |row: ScannedAccount| {
+            if prefix.matches(&row.account) {
+                each(row);
+            }
+        };
         let mut height = 0;
         let mut received = 0;
         loop {
@@ -54,7 +61,12 @@ impl NodeClient {
                 other => return Err(unexpected(&other)),
             }
         }
-        Ok((height, rows.finish(&mut each)))
+        let mut sums = rows.finish(&mut each);
+        if !prefix.start().as_str().is_empty() {
+            // Every payment adds up to zero, so the current sums are those of any point.
+            sums = node.account_page(AccountQuery::default()).await?.sums;
+        }
+        Ok((height, sums))
     }
 }
 

@@ -137,7 +137,12 @@ impl NodeClient {
 
     /// Lists the open holds. `after` is the cursor of the previous page.
     pub async fn held(&self, account: Option<String>, after: Option<(u64, String)>) -> Result<Held, ApiError> {
-        held(self.read(StateQuery::OpenHolds { account, after }).await?)
+        held(self.read(StateQuery::OpenHolds { account, needs_approval: false, after }).await?)
+    }
+
+    /// Lists the open holds that need a second person's approval, like [`NodeClient::held`].
+    pub async fn awaiting_approval(&self, after: Option<(u64, String)>) -> Result<Held, ApiError> {
+        held(self.read(StateQuery::OpenHolds { account: None, needs_approval: true, after }).await?)
     }
 
     /// Lists the holds that expired before they were captured or voided, in order of expiry, up to `until_ms`. `after`

@@ -28,7 +28,7 @@ pub struct AccountPage {
 impl NodeClient {
     /// All accounts at one height. Unless `local`, that height includes every write acknowledged before the call.
     pub async fn accounts(&self, local: bool) -> Result<Accounts, ApiError> {
-        self.local_if(local).list_accounts(None, None, |_, _| {}).await
+        self.local_if(local).list_accounts(Listing::Accounts { prefix: String::new(), at: None }, |_, _| {}).await
     }
 
     /// All accounts at a past point, or only this one. It may take a while: `progress` receives the work done and its
@@ -39,20 +39,24 @@ impl NodeClient {
         at: When,
         progress: impl FnMut(u64, u64),
     ) -> Result<Accounts, ApiError> {
-        self.list_accounts(Some(at), account.map(ToString::to_string), progress).await
+        let listing = match account {
+            Some(account) => Listing::Account(account.to_string(), at),
+            None => Listing::Accounts { prefix: String::new(), at: Some(at) },
+        };
+        self.list_accounts(listing, progress).await
     }
 
     /// One page of the accounts.
     pub async fn account_page(&self, query: AccountQuery) -> Result<AccountPage, ApiError> {
-        let reply = self.read(Listing::Page(query)).await?;
-        let AccountPageReply { height, accounts, more, sums, .. } =
-            answer!(reply, NodeReply::AccountPage(page) => page)?;
-        let sums = sums.iter().map(|sum| account_state(sum).map(|state| (state.asset, state.balance)));
-        let rows = account_rows(accounts)?;
-        let sums = sums.collect::<Result<_, _>>()?;
-        let names: Vec<&Account> = rows.iter().map(|(account, _)| account).collect();
-        let frozen = self.reading(Consistency::AtLeast(height)).frozen_among(&names).await?;
-        Ok(AccountPage { height, rows, more, sums, frozen })
+        let page = account_page(self.read(Listing::Page(query)).await?)?;
+        let names: Vec<&Account> = page.rows.iter().map(|(account, _)| account).collect();
+        let frozen = self.reading(Consistency::AtLeast(page.height)).frozen_among(&names).await?;
+        Ok(AccountPage { frozen, ..page })
+    }
+
+    /// One page of the balances at a past point. It does not say which accounts are frozen.
+    pub async fn account_page_at(&self, query: AccountQuery, at: When) -> Result<AccountPage, ApiError> {
+        account_page(self.read_slowly(Listing::PageAt(Box::new(query), at), |_, _| {}).await?)
     }
 
     /// The sums over the accounts of all pages.
@@ -62,13 +66,8 @@ impl NodeClient {
         Totals::decode(&totals).map_err(damaged)
     }
 
-    async fn list_accounts(
-        &self,
-        at: Option<When>,
-        only: Option<String>,
-        mut progress: impl FnMut(u64, u64),
-    ) -> Result<Accounts, ApiError> {
-        let mut stream = self.read_stream(Listing::Accounts { at, only }).await?;
+    async fn list_accounts(&self, listing: Listing, mut progress: impl FnMut(u64, u64)) -> Result<Accounts, ApiError> {
+        let mut stream = self.read_stream(listing).await?;
         let mut all = Accounts { height: 0, rows: Vec::new() };
         loop {
             match stream.next().await? {
@@ -82,4 +81,11 @@ impl NodeClient {
             }
         }
     }
+}
+
+fn account_page(reply: NodeReply) -> Result<AccountPage, ApiError> {
+    let AccountPageReply { height, accounts, more, sums, .. } = answer!(reply, NodeReply::AccountPage(page) => page)?;
+    let sums = sums.iter().map(|sum| account_state(sum).map(|state| (state.asset, state.balance)));
+    let sums = sums.collect::<Result<_, _>>()?;
+    Ok(AccountPage { height, rows: account_rows(accounts)?, more, sums, frozen: BTreeSet::new() })
 }

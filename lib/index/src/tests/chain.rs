@@ -9,7 +9,7 @@ use raftbank_api::{ApiError, FactsQuery, FailKind, Listing, NodeReply, Query};
 use raftbank_ledger::{
     Block, Delta, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State, Step, Transaction,
 };
-use raftbank_query::{Error as QueryError, Facts, Freshness, Gathering, Sink};
+use raftbank_query::{Error as QueryError, Facts, Freshness, Gathering, NameOrder, Sink};
 use tempfile::TempDir;
 
 use super::account;
@@ -176,14 +176,15 @@ impl IndexedChain {
 
     /// Routes a request as a node does.
     pub fn serve(&self, view: &View, request: &Query, sink: &TestSink) -> Result<NodeReply, QueryError> {
+        // The node's list of names may be older than the view.
+        let known = || self.states[view.height() as usize / 2].account_snapshot();
         match request {
-            Query::Listing(Listing::Accounts { at: Some(at), only: Some(account) }) => {
-                raftbank_query::account_at(view, account, *at, sink)
+            Query::Listing(Listing::Account(account, at)) => raftbank_query::account_at(view, account, *at, sink),
+            Query::Listing(Listing::Accounts { prefix, at: Some(at) }) => {
+                raftbank_query::accounts_at(view, &NameOrder::default().of(&known()), prefix, *at, sink)
             }
-            Query::Listing(Listing::Accounts { at: Some(at), only: None }) => {
-                // The node's list of names may be older than the view.
-                let known = self.states[view.height() as usize / 2].account_snapshot();
-                raftbank_query::accounts_at(view, &known, *at, sink)
+            Query::Listing(Listing::PageAt(query, at)) => {
+                raftbank_query::page_at(view, &NameOrder::default().of(&known()), query, *at, sink)
             }
             Query::Index(query) => raftbank_query::answer(query, view, sink),
             other => panic!("not served from the index: {other:?}"),

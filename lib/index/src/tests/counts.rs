@@ -141,8 +141,13 @@ impl Source for Counting {
         self.count().lines_through(account, position)
     }
 
-    fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error> {
-        self.count().date_correction(account, day)
+    fn account_states(&self, accounts: &[&Account], through: Position) -> Result<Vec<Option<AccountState>>, Error> {
+        self.1.set(self.1.get() + accounts.len() as u64);
+        self.count().account_states(accounts, through)
+    }
+
+    fn date_corrections(&self, accounts: &[&Account], day: Day) -> Result<Vec<Balance>, Error> {
+        self.count().date_corrections(accounts, day)
     }
 
     fn refunds(&self, payment: &RequestId, each: &mut dyn FnMut(Position) -> Result<(), Error>) -> Result<(), Error> {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use raftbank_api::{
-    AccountsReply, HeldReply, HeldRow, IndexQuery, Listing, MovementRow, NodeReply, PaymentQuery, Query, SearchQuery,
-    When,
+    AccountQuery, AccountsReply, HeldReply, HeldRow, IndexQuery, Listing, MovementRow, NodeReply, PaymentQuery, Query,
+    SearchQuery, When,
 };
 use raftbank_ledger::{Block, Day, Decision, Fetched, Operation, Outcome, Pending, RequestId, State, merkle};
 use raftbank_query::{Error as QueryError, Position, Source};
@@ -128,13 +128,34 @@ impl<'a> Comparison<'a> {
         let at = self.span(random, 3).1.unwrap_or(When::Height(self.model.head()));
         let (height, all) = self.model.accounts_at(at);
         let one = all.iter().filter(|(name, _)| name == account.as_str()).cloned().collect();
-        for (account, accounts) in [(Some(account.to_string()), one), (None, all)] {
-            let request = Query::from(Listing::Accounts { at: Some(at), only: account });
+        self.pages_of_accounts(random, at, &all)?;
+        let whole = Listing::Accounts { prefix: String::new(), at: Some(at) };
+        for (listing, accounts) in [(Listing::Account(account.to_string(), at), one), (whole, all)] {
+            let request = Query::from(listing);
             let sink = TestSink::new(usize::MAX);
             self.chain.serve(self.view, &request, &sink)?;
             let replies = sink.replies.into_inner();
             assert_eq!(replies.last(), Some(&NodeReply::Accounts(AccountsReply { height, accounts })), "{request:?}");
         }
+        Ok(())
+    }
+
+    /// Pages also have the `world` accounts that were unused at that point.
+    fn pages_of_accounts(&self, random: &mut Random, at: When, all: &[(String, Vec<u8>)]) -> Result<(), QueryError> {
+        let mut query = AccountQuery { limit: random.pick(&[1, 2, 100]), ..AccountQuery::default() };
+        let mut found = Vec::new();
+        loop {
+            let request = Query::from(Listing::PageAt(Box::new(query.clone()), at));
+            let reply = self.chain.serve(self.view, &request, &TestSink::new(usize::MAX))?;
+            let NodeReply::AccountPage(page) = reply else { panic!("{reply:?}") };
+            found.extend(page.accounts);
+            if page.more == 0 {
+                break;
+            }
+            query.after = found.last().unwrap().0.clone();
+        }
+        found.retain(|row| all.iter().any(|(name, _)| *name == row.0) || !row.0.starts_with("world"));
+        assert_eq!(found, all, "{at:?}");
         Ok(())
     }
 

@@ -96,8 +96,10 @@ fn ids(rows: &[MovementRow]) -> Vec<String> {
 }
 
 fn accounts_at(chain: &IndexedChain, account: Option<&str>, at: When) -> Vec<(String, AccountState)> {
-    let (mut replies, _) =
-        chain.ask(&Query::from(Listing::Accounts { at: Some(at), only: account.map(str::to_owned) }));
+    let (mut replies, _) = chain.ask(&Query::from(match account {
+        Some(account) => Listing::Account(account.to_owned(), at),
+        None => Listing::Accounts { prefix: String::new(), at: Some(at) },
+    }));
     let reply = replies.pop().unwrap();
     let NodeReply::Accounts(AccountsReply { accounts, .. }) = reply else { panic!("{reply:?}") };
     let row = |(name, state): (String, Vec<u8>)| (name, AccountState::decode(&state).expect("canonical"));
@@ -158,7 +160,7 @@ fn unknown_account_is_empty_and_invalid_name_is_refused() {
     let chain = sample_chain();
     assert_eq!(ask(&chain, &query(Some("mallory"), None, None)), []);
     assert_eq!(accounts_at(&chain, Some("mallory"), When::Height(5)), []);
-    let at = Query::from(Listing::Accounts { at: Some(When::Height(5)), only: Some("a b".to_owned()) });
+    let at = Query::from(Listing::Account("a b".to_owned(), When::Height(5)));
     for query in [query(Some("a b"), None, None), at] {
         assert_eq!(code(&chain.last(&query)), (FailKind::Usage, "bad_name"));
     }
@@ -257,7 +259,7 @@ fn past_accounts_match_their_states() {
     assert_eq!(at_the_end_of(20_261_202), named(&[("alice", 67), ("bob", 31), ("carol", 3)]));
     assert_eq!(at_the_end_of(20_261_231), named(&[("alice", 72), ("bob", 26), ("carol", 3)]));
 
-    let future = Query::from(Listing::Accounts { at: Some(When::Height(6)), only: None });
+    let future = Query::from(Listing::Accounts { prefix: String::new(), at: Some(When::Height(6)) });
     assert_eq!(code(&chain.last(&future)), (FailKind::Refused, "unknown_block"));
 }
 

@@ -46,7 +46,8 @@ fn expected(model: &Model<'_>, query: &TurnoverQuery) -> Sums {
 }
 
 fn all_pages(chain: &IndexedChain, mut query: TurnoverQuery) -> Sums {
-    let known = chain.state().account_snapshot();
+    let snapshot = chain.state().account_snapshot();
+    let known = raftbank_query::NameOrder::default().of(&snapshot);
     let mut rows = Sums::new();
     loop {
         let reply = raftbank_query::turnover(&chain.view(), &known, &query, &TestSink::new(usize::MAX)).unwrap();

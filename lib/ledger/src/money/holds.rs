@@ -8,6 +8,7 @@ use std::ops::Bound;
 
 use super::amount::Balance;
 use super::asset::Money;
+use super::hold_lists::{HoldList, HoldLists};
 use super::payers::Payers;
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::chain::violation::Violation;
@@ -186,6 +187,8 @@ pub struct Pendings {
     rows: BTreeMap<RequestId, Pending>,
     /// The open holds by deadline.
     due: BTreeSet<(u64, RequestId)>,
+    /// When those of each account are due.
+    lists: HoldLists,
     /// The expired holds by deadline. They all precede those in `due`.
     expired: BTreeSet<(u64, RequestId)>,
     /// The held amount of each account. Zeros are omitted.
@@ -210,6 +213,7 @@ impl Pendings {
         let key = (hold.expires_ms, id.clone());
         if hold.is_open() {
             self.due.insert(key);
+            self.lists.add(hold);
         } else if hold.status == PendingStatus::Expired {
             self.expired.insert(key);
         }
@@ -239,6 +243,22 @@ impl Pendings {
     pub fn open_after(&self, after: Option<&(u64, RequestId)>) -> impl Iterator<Item = (&RequestId, &Pending)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.due.range((from, Bound::Unbounded)).filter_map(|(_, id)| self.rows.get_key_value(id))
+    }
+
+    /// Like [`Pendings::open_after`], but only with the deadlines that some hold of the list has. The caller filters the
+    /// holds that share such a deadline.
+    pub fn candidates<'a>(
+        &'a self,
+        list: &HoldList,
+        after: Option<&'a (u64, RequestId)>,
+    ) -> impl Iterator<Item = (&'a RequestId, &'a Pending)> + use<'a> {
+        self.lists.deadlines(list, after.map_or(0, |(ms, _)| *ms)).flat_map(move |deadline| {
+            // No hold has that id.
+            let start = (deadline, RequestId::BEFORE_ALL);
+            let from = after.filter(|after| **after > start).unwrap_or(&start);
+            let due = self.due.range((Bound::Excluded(from), Bound::Unbounded));
+            due.take_while(move |(ms, _)| *ms == deadline).filter_map(|(_, id)| self.rows.get_key_value(id))
+        })
     }
 
     /// Returns the holds that reached their deadline without being posted or voided, in expiry order. Starts after
@@ -318,8 +338,10 @@ impl Pendings {
     /// Applies a block's changes.
     pub(crate) fn adopt(&mut self, changes: &HoldChanges) {
         for (id, hold) in &changes.rows {
-            if let Some(before) = self.rows.insert(id.clone(), hold.clone()) {
-                self.due.remove(&(before.expires_ms, id.clone()));
+            if let Some(before) = self.rows.insert(id.clone(), hold.clone())
+                && self.due.remove(&(before.expires_ms, id.clone()))
+            {
+                self.lists.remove(&before);
             }
             self.index(id, hold);
         }

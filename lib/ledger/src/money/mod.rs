@@ -6,6 +6,7 @@ pub mod amount;
 pub mod asset;
 pub mod controls;
 pub mod effects;
+pub mod hold_lists;
 pub mod holds;
 pub mod ids;
 pub mod ledger;

@@ -171,6 +171,7 @@ fn state_query(program: &mut Program<'_>) -> StateQuery {
             after: flag.then(|| vec![program.byte() % 4]),
         },
         4 => StateQuery::OpenHolds {
+            needs_approval: program.byte() % 4 == 1,
             account: flag.then(|| account(program).to_string()),
             after: (program.byte() % 2 == 1).then(|| (program.near(2_000), id(program).to_string())),
         },

@@ -1,7 +1,7 @@
 //! Lists holds from the applied state.
 
 use raftbank_api::{FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
-use raftbank_ledger::{Account, Pending, RequestId};
+use raftbank_ledger::{Account, HoldList, Pending, RequestId};
 
 use crate::context::failed;
 use crate::node::Node;
@@ -10,8 +10,14 @@ use crate::node::Node;
 const SCANNED_MAX: usize = 10_000;
 
 impl Node {
-    /// Lists the open holds after `after` in order of expiry, optionally only those of one payer or payee.
-    pub(crate) fn list_holds(&self, account: Option<&str>, after: Option<(u64, String)>) -> NodeReply {
+    /// Lists the open holds after `after` in order of expiry, optionally only those of one payer or payee, or
+    /// those that need approval.
+    pub(crate) fn list_holds(
+        &self,
+        account: Option<&str>,
+        needs_approval: bool,
+        after: Option<(u64, String)>,
+    ) -> NodeReply {
         let account = match account.map(Account::parse).transpose() {
             Ok(account) => account,
             Err(error) => return failed(FailKind::Usage, "bad_name", &error.to_string()),
@@ -26,12 +32,19 @@ impl Node {
         };
         let mut rows = Vec::new();
         let mut next = None;
-        for (scanned, (id, hold)) in self.chain.state().pendings().open_after(after.as_ref()).enumerate() {
+        let holds = self.chain.state().pendings();
+        let list = account.clone().map(HoldList::Of).or(needs_approval.then_some(HoldList::AwaitingApproval));
+        let candidates: Box<dyn Iterator<Item = _>> = match &list {
+            Some(list) => Box::new(holds.candidates(list, after.as_ref())),
+            None => Box::new(holds.open_after(after.as_ref())),
+        };
+        for (scanned, (id, hold)) in candidates.enumerate() {
             if rows.len() == HELD_ROWS_MAX || scanned == SCANNED_MAX {
                 return self.holds_page(rows, next);
             }
             next = Some((hold.expires_ms, id.as_str().to_owned()));
-            if account.as_ref().is_none_or(|account| hold.parties().any(|party| party == account)) {
+            let is_party = account.as_ref().is_none_or(|account| hold.parties().any(|party| party == account));
+            if is_party && (!needs_approval || hold.not_by.is_some()) {
                 rows.push(row(id, hold));
             }
         }

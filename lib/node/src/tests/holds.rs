@@ -78,7 +78,10 @@ fn balances_and_listings_show_holds() {
     let row = |id: &str, status: &str| (id.to_owned(), status.to_owned());
     let open: Vec<_> = list(
         &mut cluster,
-        NodeRequest::read(StateQuery::OpenHolds { account: Some("bob".into()), after: None }, Consistency::Local),
+        NodeRequest::read(
+            StateQuery::OpenHolds { needs_approval: false, account: Some("bob".into()), after: None },
+            Consistency::Local,
+        ),
     );
     assert_eq!(open, [row("q", "pending"), row("p", "pending")], "the first to expire comes first");
     assert!(is_committed(&cluster.execute(follower, "s", capture("p"))));
@@ -86,8 +89,13 @@ fn balances_and_listings_show_holds() {
     cluster.run_ms(60_000);
     assert_eq!(code(&cluster.execute(follower, "t", capture("q"))), "pending_expired");
     cluster.run_ms(500);
-    let none: Vec<(String, String)> =
-        list(&mut cluster, NodeRequest::read(StateQuery::OpenHolds { account: None, after: None }, Consistency::Local));
+    let none: Vec<(String, String)> = list(
+        &mut cluster,
+        NodeRequest::read(
+            StateQuery::OpenHolds { needs_approval: false, account: None, after: None },
+            Consistency::Local,
+        ),
+    );
     assert_eq!(none, []);
     let ids = ["p", "nothing", "q"].map(str::to_owned).to_vec();
     let token = cluster.send(follower, NodeRequest::read(StateQuery::Ids(Vec::clone(&ids)), Consistency::Local));
@@ -166,9 +174,14 @@ fn hold_listings_are_paginated() {
     }
     cluster.run_ms(2_000);
     let (sizes, open) = pages(&mut cluster, leader, |after| {
-        NodeRequest::read(StateQuery::OpenHolds { account: None, after }, Consistency::Local)
+        NodeRequest::read(StateQuery::OpenHolds { needs_approval: false, account: None, after }, Consistency::Local)
     });
     assert_eq!((sizes, open.len() as u64), (vec![1_000, 1], count));
+    let of_bob = |after| {
+        let query = StateQuery::OpenHolds { needs_approval: false, account: Some("bob".into()), after };
+        NodeRequest::read(query, Consistency::Local)
+    };
+    assert_eq!(pages(&mut cluster, leader, of_bob), (vec![1_000, 1], open.clone()));
     // After the expiry, every node lists the same holds.
     cluster.run_ms(60_000);
     assert!(is_committed(&cluster.execute(leader, "d", credit("alice", 1))));

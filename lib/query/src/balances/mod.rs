@@ -4,7 +4,7 @@ mod lists;
 
 use raftbank_ledger::{Account, AccountState, Balance, Day};
 
-pub use self::lists::{account_at, accounts_at, totals_at};
+pub use self::lists::{account_at, accounts_at, page_at, totals_at};
 use crate::source::visit;
 use crate::span::Bounds;
 use crate::{Error, Position, Source};
@@ -14,16 +14,28 @@ pub fn booked(source: &impl Source, account: &Account, blocks: u64) -> Result<Op
     blocks.checked_sub(1).map_or(Ok(None), |last| source.account_state(account, Position::end_of(last)))
 }
 
+/// [`booked`] for many accounts, which are sorted.
+pub fn all_booked(
+    source: &impl Source,
+    accounts: &[&Account],
+    blocks: u64,
+) -> Result<Vec<Option<AccountState>>, Error> {
+    match blocks.checked_sub(1) {
+        Some(last) => source.account_states(accounts, Position::end_of(last)),
+        None => Ok(vec![None; accounts.len()]),
+    }
+}
+
 /// The booked balance before the request at a position.
 pub fn balance_before(source: &impl Source, account: &Account, position: Position) -> Result<Balance, Error> {
     let Some(previous) = position.0.checked_sub(1) else { return Ok(0) };
     Ok(source.account_state(account, Position(previous))?.map_or(0, |state| state.balance))
 }
 
-/// [`Source::date_correction`] as of block `head`. The index sums corrections per segment and cannot leave out the
+/// [`Source::date_corrections`] as of block `head`. The index sums corrections per segment and cannot leave out the
 /// later blocks, so their share is subtracted.
 fn date_correction(source: &impl Source, account: &Account, day: Day, head: u64) -> Result<Balance, Error> {
-    let mut correction = source.date_correction(account, day)?;
+    let mut correction = source.date_corrections(&[account], day)?[0];
     let later = Position::new(head + 1, 0)..=Position::end_of(source.head());
     visit(source.mentions(account, later, false)?, |mention| {
         let value_date = mention.date.unwrap_or(mention.day);

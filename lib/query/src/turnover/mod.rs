@@ -10,22 +10,22 @@ mod groups;
 use std::ops::RangeInclusive;
 
 use raftbank_api::{
-    ACCOUNT_ROWS_MAX, AccountQuery, ApiError, FailKind, NodeReply, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
+    ACCOUNT_ROWS_MAX, ApiError, FailKind, NodeReply, Patterns, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
     TurnoverReply, TurnoverSums, When,
 };
-use raftbank_ledger::{Account, AccountSnapshot, Asset, Balance, Day};
+use raftbank_ledger::{Account, Asset, Balance, Day};
 
 use self::counterparts::Counterparts;
 use self::exclusion::Exclusion;
 use self::groups::{Flow, Groups};
-use crate::balances::balance_before;
+use crate::balances::all_booked;
 use crate::sink::check_connected;
 use crate::span::{Bounds, Span};
 use crate::wire::asset_row;
-use crate::{Error, Mention, Position, ReportPrefix, Sink, Source};
+use crate::{Directory, Error, Mention, Position, ReportPrefix, Sink, Source};
 
-/// The fewest accounts of a batch. Each batch costs a pass over all names.
-const BATCH_ACCOUNTS_MIN: usize = 1_024;
+/// The fewest accounts of a batch. Each batch costs a seek in every segment.
+const BATCH_ACCOUNTS_MIN: usize = 128;
 
 /// Serves one page. `known` supplies the accounts, and the height unless the query has one.
 ///
@@ -33,12 +33,12 @@ const BATCH_ACCOUNTS_MIN: usize = 1_024;
 /// See [`Error`].
 pub fn turnover(
     source: &impl Source,
-    known: &AccountSnapshot,
+    known: &Directory<'_>,
     query: &TurnoverQuery,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
-    let height = query.height.unwrap_or(known.height);
-    ApiError::unless_reached(known.height, height).map_err(Error::Rejected)?;
+    let height = query.height.unwrap_or(known.snapshot.height);
+    ApiError::unless_reached(known.snapshot.height, height).map_err(Error::Rejected)?;
     let span = Span { from: query.from.map(When::Day), to: Some(When::Day(query.to)) };
     let prefix = ReportPrefix::parse(&query.prefix)?;
     let limit = query.limit.clamp(1, TURNOVER_ROWS_MAX) as usize;
@@ -100,7 +100,7 @@ struct Batch<'a> {
 struct Scan<'a, S, K> {
     source: &'a S,
     sink: &'a K,
-    known: &'a AccountSnapshot,
+    known: &'a Directory<'a>,
     query: &'a TurnoverQuery,
     prefix: ReportPrefix,
     bounds: Bounds,
@@ -142,8 +142,9 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
                 }
                 Ok(())
             })?;
+            let booked = all_booked(self.source, &batch.accounts, self.bounds.start)?;
             for (at, account) in batch.accounts.iter().enumerate() {
-                let opening = balance_before(self.source, account, start)? + corrections[at];
+                let opening = booked[at].map_or(0, |state| state.balance) + corrections[at];
                 if opening != 0 || flows[at] != Flow::default() {
                     rows.push(row(account.to_string(), batch.assets[at], Some(opening), flows[at]));
                 }
@@ -198,22 +199,26 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
         size: usize,
         mut each: impl FnMut(&Batch<'_>) -> Result<bool, Error>,
     ) -> Result<(), Error> {
-        let patterns = self.query.patterns.clone();
-        let mut page =
-            AccountQuery { after: after.to_owned(), patterns, limit: size as u32, ..AccountQuery::default() };
+        let of_prefix = self.known.select(&self.prefix.patterns(), after);
+        let of_patterns = self.known.select(&self.query.patterns, after);
+        let selection = if of_prefix.count() < of_patterns.count() { of_prefix } else { of_patterns };
+        let total = selection.count();
+        let patterns = Patterns::new(&self.query.patterns);
+        let mut rows = selection.rows().filter(|(account, _)| {
+            self.prefix.matches(account)
+                && patterns.allow(account.as_str())
+                && !self.excluded.accounts.contains(*account)
+        });
         let mut done = 0;
         loop {
-            let rows = self
-                .known
-                .rows()
-                .filter(|(account, _)| self.prefix.matches(account) && !self.excluded.accounts.contains(*account));
-            let (rows, more) = page.select(rows.map(|(account, state)| (account.as_str(), (account, state.asset))));
-            let Some((last, _)) = rows.last() else { return Ok(()) };
-            page.after = (*last).to_owned();
-            self.sink.send(&NodeReply::Progress { done, total: done + rows.len() as u64 + more });
-            done += rows.len() as u64;
-            let (accounts, assets) = rows.into_iter().map(|(_, row)| row).unzip();
-            if !each(&Batch { accounts, assets })? || more == 0 {
+            let (accounts, assets): (Vec<_>, _) =
+                rows.by_ref().take(size).map(|(name, state)| (name, state.asset)).unzip();
+            if accounts.is_empty() {
+                return Ok(());
+            }
+            self.sink.send(&NodeReply::Progress { done, total });
+            done += accounts.len() as u64;
+            if !each(&Batch { accounts, assets })? {
                 return Ok(());
             }
         }

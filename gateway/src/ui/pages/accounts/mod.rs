@@ -62,7 +62,14 @@ async fn list(
     let rows = match balance_range(min, max) {
         Ok(balances) => {
             let contains = find.trim().to_owned();
-            let query = AccountQuery { after, contains, balances, limit: ROWS_MAX, ..AccountQuery::default() };
+            let query = AccountQuery {
+                after,
+                contains,
+                balances,
+                limit: ROWS_MAX,
+                counts_rest: true,
+                ..AccountQuery::default()
+            };
             let filter = [("find", &*find), ("min_balance", &min_balance), ("max_balance", &max_balance)];
             rows(&app, &visitor, query, &filter).await?
         }

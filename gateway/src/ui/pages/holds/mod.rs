@@ -8,7 +8,7 @@ use axum::Router;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::account as name;
-use raftbank_client::ledger::{Account, Pending, RequestId};
+use raftbank_client::ledger::{Account, HoldList, Pending, RequestId};
 use serde::Deserialize;
 
 use self::actions::{Capture, Void, buttons};
@@ -25,8 +25,6 @@ use crate::ui::shared::session::Visitor;
 
 /// The page size. Each hold's memo costs a read of the block that placed it.
 const ROWS_MAX: usize = 50;
-/// The most responses of a node, of up to 1,000 holds each, that are searched for one page of approvals.
-const REPLIES_MAX: usize = 50;
 
 #[derive(Deserialize)]
 struct HoldsParams {
@@ -61,7 +59,7 @@ async fn list(
     if let Some(of) = &of {
         visitor.caller.see(of)?;
     }
-    let Listing { rows, next } = listing(&visitor, of.as_ref(), ms.map(|ms| (ms, id)), |_| true).await?;
+    let Listing { rows, next } = listing(&visitor, of.clone().map(HoldList::Of), ms.map(|ms| (ms, id))).await?;
     let body = html! {
         section.card {
             @if let Some(of) = &of {
@@ -91,7 +89,7 @@ async fn approvals(
     visitor: Visitor,
     Params(HoldsParams { ms, id, .. }): Params<HoldsParams>,
 ) -> Result<Markup, Problem> {
-    let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
+    let Listing { rows, next } = listing(&visitor, Some(HoldList::AwaitingApproval), ms.map(|ms| (ms, id))).await?;
     let mut actions = Vec::new();
     for (id, hold, _) in &rows {
         // Rights depend on all payers, and the list has only the visible ones.
@@ -104,8 +102,6 @@ async fn approvals(
     let body = html! {
         @if !rows.is_empty() {
             p.faint { "Four-eyes holds that need a second person. The first to expire is at the top." }
-        } @else if next.is_some() {
-            p.says { "None of the holds searched so far awaits approval. There are more to search." }
         } @else {
             p.says { "Nothing awaits approval." }
         }
@@ -141,14 +137,13 @@ fn next_link(path: &str, account: &str, next: Option<(u64, String)>) -> Markup {
 
 async fn listing(
     visitor: &Visitor,
-    of: Option<&Account>,
+    list: Option<HoldList>,
     mut next: Option<(u64, String)>,
-    is_wanted: impl Fn(&Pending) -> bool,
 ) -> Result<Listing, Problem> {
     let mut holds = Vec::new();
-    for _ in 0..REPLIES_MAX {
-        let reply = open_holds(&visitor.caller, of, next).await?;
-        holds.extend(reply.rows.into_iter().filter(|(_, hold)| is_wanted(hold)));
+    loop {
+        let reply = open_holds(&visitor.caller, list.as_ref(), next).await?;
+        holds.extend(reply.rows);
         next = reply.next;
         if next.is_none() || holds.len() > ROWS_MAX {
             break;

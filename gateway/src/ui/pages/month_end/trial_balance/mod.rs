@@ -135,11 +135,11 @@ async fn scan(
 ) -> Result<(), Problem> {
     let _place = caller.long_read().await?;
     let filter = |ScannedAccount { account, state, .. }| {
-        if prefix.matches(&account) && (asset.is_empty() || state.asset.code() == asset) {
+        if asset.is_empty() || state.asset.code() == asset {
             each(account, state);
         }
     };
-    caller.client().scan_accounts(Some(When::Day(day.number())), |_, _| {}, filter).await?;
+    caller.client().scan_accounts(prefix, Some(When::Day(day.number())), |_, _| {}, filter).await?;
     Ok(())
 }
 
