@@ -142,6 +142,8 @@ fn assert_state_matches(state: &State, model: &Model, seed: u64) {
 /// A list has its open holds, and no deadline that none of them has.
 fn assert_lists_of_holds(state: &State, seed: u64) {
     let holds = state.pendings();
+    // A deadline that was left behind would show in no listing, and only take memory.
+    assert_eq!(*holds, Pendings::new(holds.rows().clone()), "seed {seed}");
     let named = holds.rows().values().flat_map(|hold| hold.accounts().cloned().map(HoldList::Of));
     for list in named.chain([HoldList::AwaitingApproval]).collect::<BTreeSet<_>>() {
         let members = holds.open().filter(|(_, hold)| match &list {

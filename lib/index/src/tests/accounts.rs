@@ -112,7 +112,7 @@ fn page_of_past_balances_reads_no_more_in_a_larger_ledger() {
 /// An account has a row for each day, and a pass seeks past the long runs of them.
 #[test]
 fn states_of_many_accounts_equal_those_of_each() {
-    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 150, merge_segments: 16 });
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 700, merge_segments: 16 });
     let names = ["a", "b", "c", "d", "e", "f"];
     chain.push(NOON, names.map(|name| request(name, open(name))).into());
     for day in 1..120 {
