@@ -5,6 +5,7 @@ use std::process::Command;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{Ctl, eventually};
 use raftbank_tests::gateway::Gateway;
+use raftbank_tests::terminal::Terminal;
 
 use super::mount::{Disk, FileSystem, skipped};
 
@@ -39,6 +40,10 @@ async fn nothing_relies_on_a_voter_with_a_full_disk_until_space_is_freed() {
     let Some((cluster, disk)) = cluster_with_small_disk(FileSystem::Tmpfs).await else { return };
     let gateway = Gateway::start_at(&cluster, &[cluster.socket(1)]).await.unwrap();
     let ctl = cluster.ctl(1);
+    eventually("status to name the small disk", || {
+        let (_, shown) = Terminal::start(&ctl.command(&["status"]).unwrap()).unwrap().finish().unwrap();
+        shown.contains("n3 is short of disk space")
+    });
     disk.fill("ballast");
     // At once, so that only the leader's probe can have found it.
     let (exit_code, refusal) = cluster.ctl(0).object(&["member", "remove", "n2", "--yes"]).unwrap();

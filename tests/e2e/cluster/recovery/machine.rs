@@ -30,10 +30,10 @@ impl Machine {
             let text = text.replace("127.0.0.1:8645", &free_address().unwrap().to_string());
             fs::write(machine.path("etc/raftbank").join(name), text).unwrap();
         }
-        symlink(workspace().join("tests/e2e/cluster/recovery/systemctl"), machine.path("bin/systemctl")).unwrap();
-        for name in ["systemd-tmpfiles", "journalctl"] {
-            symlink("/bin/true", machine.path("bin").join(name)).unwrap();
+        for name in ["systemctl", "journalctl"] {
+            symlink(workspace().join("tests/e2e/cluster/recovery").join(name), machine.path("bin").join(name)).unwrap();
         }
+        symlink("/bin/true", machine.path("bin/systemd-tmpfiles")).unwrap();
         for name in ["bankctl", "raftbankd", "raftbank-relayd"] {
             symlink(program(name).unwrap(), machine.path("bin").join(name)).unwrap();
         }

@@ -4,6 +4,7 @@ mod machine;
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::symlink;
 
 use raftbank_tests::process::free_address;
 use raftbank_tests::wait::eventually;
@@ -102,4 +103,59 @@ fn blank_machine_restores_to_an_earlier_point_and_keeps_the_gateway_off() {
     assert!(keeps_gateway_off("d"), "a later member would let clients in");
     machine.run(&format!("systemctl enable {GATEWAY}"));
     assert!(!keeps_gateway_off("e"));
+}
+
+#[test]
+#[ignore = "slow, guards a guarantee"]
+fn interrupted_recovery_is_given_up_if_the_old_cluster_returns() {
+    let (machine, relay) = cluster_of_three();
+    let on_a = format!(" --socket {}", machine.path("run/raftbank/a/raftbankd.sock").display());
+    eventually("a has the payment", || machine.json(&format!("balance alice{on_a}"))["balance"] == "7");
+    let old = cluster_id(&machine, &on_a);
+    machine.run("systemctl stop raftbankd@b.service raftbankd@c.service");
+    let recover = format!("cluster recover b={relay} c={relay} --lost b,c{on_a}");
+    eventually("b and c are missed", || machine.json(&format!("{recover} --dry-run"))["error"].is_null());
+    fs::write(machine.path("units/fatal"), "stop raftbankd@a.service\n").unwrap();
+    assert_eq!(machine.command(&format!("bankctl {recover}")).output().unwrap().status.code(), None);
+    fs::remove_file(machine.path("units/fatal")).unwrap();
+
+    machine.run("systemctl start raftbankd@b.service raftbankd@c.service");
+    eventually("b and c serve", || machine.json("deposit alice 1 --id later")["error"].is_null());
+    let refusal = machine.command(&format!("bankctl {recover}")).output().unwrap();
+    let said = String::from_utf8(refusal.stderr).unwrap();
+    let advice = said.lines().find_map(|line| line.split_once("give up the interrupted recovery: "));
+    let (_, advice) = advice.unwrap_or_else(|| panic!("{said}"));
+    assert_eq!(refusal.status.code(), Some(2));
+    symlink("/bin/sh", machine.path("bin/sh")).unwrap();
+    assert!(machine.command("sh -c").arg(advice).status().unwrap().success(), "{advice}");
+    eventually("a has caught up", || machine.json(&format!("balance alice{on_a}"))["balance"] == "8");
+    assert_eq!(cluster_id(&machine, &on_a), old);
+}
+
+/// A machine with the bundle of a cluster of one.
+fn before_installation() -> Machine {
+    let machine = Machine::new();
+    machine.run(&format!("bankctl cluster new bank a={}", free_address().unwrap()));
+    machine
+}
+
+#[test]
+fn unit_that_fails_to_start_says_why_and_the_installation_can_be_repeated() {
+    let machine = before_installation();
+    let config = machine.path("etc/raftbank/relayd.toml");
+    fs::write(&config, format!("mistyped = 1\n{}", fs::read_to_string(&config).unwrap())).unwrap();
+    let failure = machine.json("cluster install bank/a.bundle").to_string();
+    let (_, cause) = failure.split_once("Its last message: ").unwrap_or_else(|| panic!("{failure}"));
+    assert!(cause.contains("mistyped"), "{failure}");
+
+    fs::write(&config, fs::read_to_string(&config).unwrap().replace("mistyped = 1\n", "")).unwrap();
+    assert_eq!(machine.json("cluster install bank/a.bundle")["id"], "a");
+}
+
+#[test]
+#[ignore = "waits for minutes"]
+fn extended_installation_waits_as_long_as_systemd_does() {
+    let machine = before_installation();
+    fs::write(machine.path("units/raftbankd.service.delay"), "200").unwrap();
+    assert_eq!(machine.json("cluster install bank/a.bundle")["id"], "a");
 }
