@@ -90,13 +90,16 @@ impl Tables {
         }
     }
 
-    fn tree(&self, dir: &Path) -> lsm_tree::Result<AnyTree> {
+    fn tree(&self, dir: &Path, level: u64) -> lsm_tree::Result<AnyTree> {
         Config::new(dir.join(TREE), SequenceNumberCounter::default(), SequenceNumberCounter::default())
             .use_cache(Arc::clone(&self.cache))
             .use_descriptor_table(Some(Arc::clone(&self.files)))
-            // The segment's own filter stands in front. Only the top of a table's block index stays in memory.
+            // The segment's own filter stands in front.
             .filter_policy(FilterPolicy::disabled())
-            .index_block_partitioning_policy(PinningPolicy::all(true))
+            // The segments that were never merged are few, and have the newest rows. They keep their whole block index
+            // in memory, which halves the reads of a lookup. The others keep only its top.
+            .index_block_partitioning_policy(PinningPolicy::all(level > 0))
+            .index_block_pinning_policy(PinningPolicy::all(true))
             .open()
     }
 
@@ -132,7 +135,7 @@ impl Tables {
             })
         };
         let mut hashes = Vec::with_capacity(usize::try_from(requests + requests / 8).unwrap_or(0));
-        let tree = self.tree(dir).map_err(failed)?;
+        let tree = self.tree(dir, level).map_err(failed)?;
         let mut ingestion = tree.ingestion().map_err(failed)?;
         for row in rows {
             let (key, value) = row?;
@@ -149,7 +152,7 @@ impl Tables {
         ingestion.finish().map_err(failed)?;
         // Opening removes old version files, so the tree is sealed as it is after that.
         drop(tree);
-        let tree = self.tree(dir).map_err(failed)?;
+        let tree = self.tree(dir, level).map_err(failed)?;
         let group = others.map(|others| GroupFilter::with_room(&self.dir, others, hashes.len(), first, salt));
         let bits_per_key = if group.is_some() { group_filter::BITS_PER_KEY } else { FILTER_BITS_PER_KEY };
         let mut filter = Filter::new(bits_per_key, hashes.len());
@@ -201,7 +204,7 @@ impl Tables {
             return Err(Error::Corrupt(format!("{} has a corrupt table or one of another segment", dir.display())));
         }
         // A panic of the library must lead to a rebuild, not to a node that never starts.
-        let opened = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.tree(dir)));
+        let opened = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.tree(dir, span.level)));
         let opened = opened.map(|tree| tree.map_err(|error| classify(dir, error)));
         let tree = opened.unwrap_or_else(|_| Err(Error::Corrupt(format!("{} cannot be opened", dir.display()))))?;
         Ok(self.segment(span, seal, filter, group, tree))
@@ -302,4 +305,25 @@ fn classify(dir: &Path, error: lsm_tree::Error) -> Error {
         return corrupt(&source);
     }
     Error::io("accessing", dir)(source)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_segment_that_was_never_merged_keeps_its_whole_block_index_in_memory() {
+        let dir = tempfile::tempdir().unwrap();
+        let tables = Tables::new(dir.path().to_owned(), 1);
+        let [fresh, merged] = [0, 1].map(|level| {
+            let span = SegmentInfo { first: level, last: level, level, requests: 0, salt: 1 };
+            let rows = (0..500).map(|height| Ok((keys::with(&[keys::NOTE], height).into(), vec![7; 4_096].into())));
+            let written = tables.write(span, None, rows, &mut drop).unwrap();
+            let opened = tables.open(&written.seal.dir, &[]).unwrap();
+            assert_eq!(opened.get(&keys::with(&[keys::NOTE], 499)).unwrap().unwrap().len(), 4_096);
+            opened.tree.pinned_block_index_size()
+        });
+        assert!(fresh > 500 * 9 && merged < 500, "{fresh} {merged}");
+    }
 }
