@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use smol_str::SmolStr;
 
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8, utf8};
 
@@ -15,35 +16,44 @@ pub const METADATA_KEY_BYTES_MAX: usize = 64;
 /// Maximum value length in UTF-8 bytes.
 pub const METADATA_VALUE_BYTES_MAX: usize = 512;
 
-/// Pairs of text, sorted by key. One word in size, so that requests without any stay small.
+/// Pairs of text, sorted by key. One word in size, so that requests without any stay small. Every node
+/// decodes them several times, so short ones need no allocation of their own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Metadata(Option<Arc<BTreeMap<String, String>>>);
+pub struct Metadata(Option<Arc<Vec<(SmolStr, SmolStr)>>>);
 
 impl Serialize for Metadata {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.as_deref().unwrap_or(&BTreeMap::new()).serialize(serializer)
+        serializer.collect_map(self.iter())
     }
 }
 
 /// Without the limits of a request, because a report merges the pairs of several.
 impl<'de> Deserialize<'de> for Metadata {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let pairs = BTreeMap::deserialize(deserializer)?;
-        Ok(Self((!pairs.is_empty()).then(|| Arc::new(pairs))))
+        Ok(Self::sorted(BTreeMap::deserialize(deserializer)?.into_iter().collect()))
     }
 }
 
 impl Metadata {
+    fn sorted(pairs: Vec<(SmolStr, SmolStr)>) -> Self {
+        Self((!pairs.is_empty()).then(|| Arc::new(pairs)))
+    }
+
+    fn pairs(&self) -> &[(SmolStr, SmolStr)] {
+        self.0.as_deref().map_or(&[], Vec::as_slice)
+    }
+
     /// Checks and sorts the pairs. A key has no control character, and no `=` or `:`, which end it in a search.
     ///
     /// # Errors
     /// Too many pairs, a key that is invalid or repeated, or a value that is too long.
-    pub fn new<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Result<Self, DecodeError> {
+    pub fn new<K: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (K, V)>) -> Result<Self, DecodeError> {
         let invalid = |why: String| Err(DecodeError::field("metadata", why));
-        let mut all = BTreeMap::new();
+        let pairs = pairs.into_iter();
+        let mut all = Vec::<(SmolStr, SmolStr)>::with_capacity(pairs.size_hint().0.min(METADATA_PAIRS_MAX));
         for (key, value) in pairs {
-            let key: String = key.into();
-            let value: String = value.into();
+            let key = key.as_ref();
+            let value = value.as_ref();
             if all.len() == METADATA_PAIRS_MAX {
                 return invalid(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
             }
@@ -59,12 +69,12 @@ impl Metadata {
                     "the value of {key:?} has {found} bytes; at most {METADATA_VALUE_BYTES_MAX} are allowed"
                 ));
             }
-            if all.contains_key(&key) {
+            let Err(at) = all.binary_search_by_key(&key, |(other, _)| other) else {
                 return invalid(format!("the key {key:?} is given twice"));
-            }
-            all.insert(key, value);
+            };
+            all.insert(at, (key.into(), value.into()));
         }
-        Ok(Self((!all.is_empty()).then(|| Arc::new(all))))
+        Ok(Self::sorted(all))
     }
 
     /// True if there is no pair.
@@ -74,19 +84,19 @@ impl Metadata {
 
     /// The pairs, sorted by the bytes of their keys.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().flat_map(|all| all.iter()).map(|(key, value)| (key.as_str(), value.as_str()))
+        self.pairs().iter().map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
     /// The pairs that a report shows for a line: its request's and the inherited ones. They are not checked and may
     /// exceed the limits of one request.
-    pub fn merged<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Self {
-        let all: BTreeMap<_, _> = pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
-        Self((!all.is_empty()).then(|| Arc::new(all)))
+    pub fn merged<K: AsRef<str>, V: AsRef<str>>(pairs: impl IntoIterator<Item = (K, V)>) -> Self {
+        let pairs = pairs.into_iter().map(|(key, value)| (key.as_ref().into(), value.as_ref().into()));
+        Self::sorted(pairs.collect::<BTreeMap<_, _>>().into_iter().collect())
     }
 
     /// The value of a key.
     pub fn get(&self, key: &str) -> Option<&str> {
-        self.0.as_ref()?.get(key).map(String::as_str)
+        self.iter().find_map(|(other, value)| (other == key).then_some(value))
     }
 
     /// Canonical bytes; empty if there are no pairs.
