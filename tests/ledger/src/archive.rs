@@ -173,6 +173,14 @@ fn snapshot_restores_the_state_and_a_corrupt_one_is_refused() {
 
     assert!(matches!(restore(3, &bytes, &evicted[1..]), Err(Violation::StateRoot { .. })));
     assert!(restore(1, &bytes, &evicted).is_err(), "another height");
+    let (id, hold) = full.pendings().open().next().unwrap();
+    let hold = hold.encode();
+    let row = [&[id.as_str().len() as u8], id.as_str().as_bytes(), &(hold.len() as u16).to_be_bytes(), &hold].concat();
+    let at = bytes.windows(row.len()).position(|window| window == row).unwrap();
+    let mut repeated = [&bytes[..at], &row, &bytes[at..]].concat();
+    // The last byte of the count of holds.
+    repeated[at - 1] += 1;
+    assert!(restore(3, &repeated, &evicted).unwrap_err().to_string().contains("is repeated"));
     assert!((0..bytes.len()).all(|length| restore(3, &bytes[..length], &evicted).is_err()));
     for position in 0..bytes.len() {
         let mut flipped = bytes.clone();

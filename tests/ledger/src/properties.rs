@@ -97,7 +97,7 @@ fn compare(seed: u64) -> Vec<Case> {
         assert_state_matches(&leader, &model, seed);
         seen.extend(block.entries.iter().flat_map(cases_of));
         let has_expired = |hold: &Pending| hold.status == PendingStatus::Expired && hold.parties().count() > 2;
-        seen.extend(leader.pendings().rows().values().any(has_expired).then_some(("several payers in", "expiry")));
+        seen.extend(leader.pendings().rows().into_values().any(has_expired).then_some(("several payers in", "expiry")));
 
         // The follower checks each block before it commits the previous one, and evicts now and then. Its indexer takes
         // the changes without executing anything.
@@ -132,7 +132,7 @@ fn assert_state_matches(state: &State, model: &Model, seed: u64) {
         let found = (state.balance(account), state.pendings().held(account), state.is_frozen(account));
         assert_eq!(found, (Some(*balance), model.held(account), model.frozen.contains(account)), "seed {seed}");
     }
-    let found = state.pendings().rows().iter();
+    let found = state.pendings().rows().into_iter();
     let found = found.map(|(id, hold)| (id, hold.is_open(), units(hold.amount), hold.posted, hold.expires_ms));
     let expected = model.holds.iter();
     let expected = expected.map(|(id, hold)| (id, hold.ended.is_none(), hold.amount(), hold.captured, hold.expires_ms));
@@ -143,8 +143,8 @@ fn assert_state_matches(state: &State, model: &Model, seed: u64) {
 fn assert_lists_of_holds(state: &State, seed: u64) {
     let holds = state.pendings();
     // A deadline that was left behind would show in no listing, and only take memory.
-    assert_eq!(*holds, Pendings::new(holds.rows().clone()), "seed {seed}");
-    let named = holds.rows().values().flat_map(|hold| hold.accounts().cloned().map(HoldList::Of));
+    assert_eq!(*holds, Pendings::of(holds.rows()), "seed {seed}");
+    let named = holds.rows().into_values().flat_map(|hold| hold.accounts().cloned().map(HoldList::Of));
     for list in named.chain([HoldList::AwaitingApproval]).collect::<BTreeSet<_>>() {
         let members = holds.open().filter(|(_, hold)| match &list {
             HoldList::Of(account) => hold.accounts().any(|own| own == account),

@@ -12,7 +12,7 @@ use hashbrown::hash_table::Entry;
 
 use super::prefetch;
 
-const SHARDS: usize = 256;
+pub(super) const SHARDS: usize = 256;
 
 /// Hashes keys with this seed. The seed 0 is public.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,7 +51,7 @@ impl ShortHash {
     }
 
     #[inline]
-    fn shard(self) -> usize {
+    pub(super) fn shard(self) -> usize {
         (self.spread() >> 40) as usize % SHARDS
     }
 }

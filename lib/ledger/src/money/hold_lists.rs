@@ -1,12 +1,16 @@
 //! Finds the open holds of one account, or those that await approval, without a pass over all holds.
 //!
-//! It keeps only their deadlines, because an id takes twice as much memory as the rest of an entry.
+//! It keeps only their deadlines, under a hash of the account's name, because small entries are quicker to find. Readers
+//! filter the holds that have these deadlines, so two names with the same hash cost only time.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use super::holds::Pending;
+use crate::collections::index::KeyHasher;
 use crate::names::Account;
+
+const AWAITING_APPROVAL: u64 = 0;
 
 /// A list of open holds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,7 +23,7 @@ pub enum HoldList {
 
 /// How many holds of each list have each deadline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct HoldLists(BTreeMap<(HoldList, u64), u32>);
+pub(super) struct HoldLists(BTreeMap<(u64, u64), u32>);
 
 impl HoldLists {
     pub fn add(&mut self, hold: &Pending) {
@@ -40,11 +44,19 @@ impl HoldLists {
 
     /// The deadlines of a list from a time on, in order.
     pub fn deadlines(&self, list: &HoldList, from_ms: u64) -> impl Iterator<Item = u64> + use<'_> {
-        self.0.range((list.clone(), from_ms)..=(list.clone(), u64::MAX)).map(|((_, deadline), _)| *deadline)
+        let list = match list {
+            HoldList::Of(account) => list_of(account),
+            HoldList::AwaitingApproval => AWAITING_APPROVAL,
+        };
+        self.0.range((list, from_ms)..=(list, u64::MAX)).map(|((_, deadline), _)| *deadline)
     }
 }
 
-fn keys(hold: &Pending) -> impl Iterator<Item = (HoldList, u64)> {
-    let approval = hold.not_by.is_some().then_some(HoldList::AwaitingApproval);
-    hold.accounts().cloned().map(HoldList::Of).chain(approval).map(|list| (list, hold.expires_ms))
+fn list_of(account: &Account) -> u64 {
+    KeyHasher(0).hash(account.as_str().as_bytes()).spread()
+}
+
+fn keys(hold: &Pending) -> impl Iterator<Item = (u64, u64)> {
+    let approval = hold.not_by.is_some().then_some(AWAITING_APPROVAL);
+    hold.accounts().map(list_of).chain(approval).map(|list| (list, hold.expires_ms))
 }

@@ -12,6 +12,7 @@ use super::hold_lists::{HoldList, HoldLists};
 use super::payers::Payers;
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::chain::violation::Violation;
+use crate::collections::map::Map;
 use crate::hash::Hash;
 use crate::names::{Account, Author, NameError, RequestId};
 
@@ -184,7 +185,7 @@ pub(crate) struct HoldChanges {
 /// The open holds and the finished ones that are not evicted yet, indexed by deadline and payer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pendings {
-    rows: BTreeMap<RequestId, Pending>,
+    rows: Map<RequestId, Pending>,
     /// The open holds by deadline.
     due: BTreeSet<(u64, RequestId)>,
     /// When those of each account are due.
@@ -192,20 +193,32 @@ pub struct Pendings {
     /// The expired holds by deadline. They all precede those in `due`.
     expired: BTreeSet<(u64, RequestId)>,
     /// The held amount of each account. Zeros are omitted.
-    held: BTreeMap<Account, Balance>,
+    held: Map<Account, Balance>,
 }
 
 impl Pendings {
-    /// Builds the indexes over stored holds.
-    pub fn new(rows: BTreeMap<RequestId, Pending>) -> Self {
+    /// Builds the indexes over these holds, whose ids must differ.
+    pub fn of<'a>(rows: impl IntoIterator<Item = (&'a RequestId, &'a Pending)>) -> Self {
         let mut all = Self::default();
-        for (id, hold) in &rows {
-            all.index(id, hold);
-            for (payer, held) in hold.held_by_payer().filter(|(_, held)| *held > 0) {
-                *all.held.entry(payer.clone()).or_default() += held;
-            }
+        for (id, hold) in rows {
+            all.restore(id.clone(), hold.clone());
         }
-        Self { rows, ..all }
+        all
+    }
+
+    /// See [`State::salt_tables`](crate::State::salt_tables).
+    pub(crate) fn salt(&mut self, salt: u64) {
+        self.rows.salt(salt);
+        self.held.salt(salt);
+    }
+
+    /// Adds a stored hold that is not here yet.
+    pub(crate) fn restore(&mut self, id: RequestId, hold: Pending) {
+        self.index(&id, &hold);
+        for (payer, held) in hold.held_by_payer().filter(|(_, held)| *held > 0) {
+            self.held.insert(payer.clone(), self.held(payer) + held);
+        }
+        self.rows.insert(id, hold);
     }
 
     /// Files a hold under its deadline, according to its status.
@@ -224,8 +237,13 @@ impl Pendings {
         self.rows.get(id)
     }
 
-    /// Returns all holds in id order.
-    pub fn rows(&self) -> &BTreeMap<RequestId, Pending> {
+    /// Sorts all holds by id.
+    pub fn rows(&self) -> BTreeMap<&RequestId, &Pending> {
+        self.rows.sorted()
+    }
+
+    /// Returns all holds, for a caller that needs no order.
+    pub(crate) fn table(&self) -> &Map<RequestId, Pending> {
         &self.rows
     }
 
@@ -286,7 +304,7 @@ impl Pendings {
 
     /// Returns the accounts with open holds and their held amounts, in name order.
     pub fn holders(&self) -> impl Iterator<Item = (&Account, Balance)> {
-        self.held.iter().map(|(account, held)| (account, *held))
+        self.held.sorted().into_iter().map(|(account, held)| (account, *held))
     }
 
     /// Checks that each account's held amount is the sum of its open holds.
@@ -294,10 +312,12 @@ impl Pendings {
     /// # Errors
     /// Names the first account for which it is not.
     pub fn check(&self) -> Result<(), Violation> {
-        let derived = Self::new(self.rows.clone());
-        for account in self.held.keys().chain(derived.held.keys()) {
+        let mut derived: BTreeMap<&Account, Balance> = self.held.unordered().map(|(payer, _)| (payer, 0)).collect();
+        for (payer, held) in self.rows.unordered().flat_map(|(_, hold)| hold.held_by_payer()) {
+            *derived.entry(payer).or_default() += held;
+        }
+        for (account, expected) in derived {
             let held = self.held(account);
-            let expected = derived.held(account);
             if held != expected {
                 return Err(Violation::Held { account: account.to_string(), held, expected });
             }

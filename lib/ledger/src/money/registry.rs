@@ -1,7 +1,5 @@
 //! The typed part of the ledger state: accounts, assets, members, holds and refunds.
 
-use std::collections::BTreeMap;
-
 use super::account_state::AccountState;
 use super::accounts::Accounts;
 use super::asset::Assets;
@@ -9,6 +7,7 @@ use super::controls::Controls;
 use super::holds::Pendings;
 use super::refunds::Returned;
 use crate::chain::members::Members;
+use crate::collections::map::Map;
 use crate::hash::Hash;
 use crate::names::{Account, RequestId};
 
@@ -35,7 +34,7 @@ pub(crate) struct Registry {
     pub level: Option<u32>,
     pub controls: Controls,
     pub holds: Pendings,
-    pub refunds: BTreeMap<RequestId, Returned>,
+    pub refunds: Map<RequestId, Returned>,
 }
 
 impl Registry {

@@ -124,8 +124,7 @@ impl State {
     /// that is already salted keeps its salt. No executed block may be waiting for its commit.
     pub fn salt_tables(&mut self, salt: u64) {
         if self.ledger.ids.hasher() == KeyHasher(0) {
-            self.ledger.registry.accounts.salt(salt);
-            self.ledger.ids.salt(salt);
+            self.ledger.salt(salt);
         }
     }
 

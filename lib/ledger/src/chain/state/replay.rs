@@ -142,7 +142,7 @@ impl Replay {
     pub fn leaves(&self) -> u64 {
         let ledger = &self.0.ledger;
         let Registry { accounts, holds, refunds, .. } = &ledger.registry;
-        (accounts.len() + holds.rows().len() + refunds.len() + ledger.values.len()) as u64
+        (accounts.len() + holds.table().len() + refunds.len() + ledger.values.len()) as u64
     }
 
     /// Builds the state tree, in time linear in the number of leaves, and returns the state.

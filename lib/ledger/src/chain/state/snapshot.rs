@@ -6,8 +6,6 @@
 //! From the first blinded block on, there follow: the backfill (height, seed, cursor) · each account's optional seed ·
 //! the other seeds (key, seed).
 
-use std::collections::BTreeMap;
-
 use super::{Replay, State, Tip};
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
 use crate::chain::block::{Block, Header};
@@ -18,7 +16,7 @@ use crate::hash::Hash;
 use crate::money::account_state::AccountState;
 use crate::money::asset::{ASSETS_KEY, Assets};
 use crate::money::controls::Controls;
-use crate::money::holds::{Pending, Pendings};
+use crate::money::holds::Pending;
 use crate::money::ledger::{Backfill, Ledger};
 use crate::money::request::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::names::{Account, RequestId};
@@ -58,7 +56,7 @@ impl Replay {
                 put_bytes32(out, value);
             })?;
         }
-        put(&count(ledger.registry.holds.rows().len()))?;
+        put(&count(ledger.registry.holds.table().len()))?;
         for (id, hold) in ledger.registry.holds.rows() {
             put(&|out| {
                 put_text8(out, id.as_str());
@@ -75,7 +73,7 @@ impl Replay {
             put(&|out| put_optional(out, seed.map(|seed| seed.0)))?;
         }
         put(&count(ledger.seeds.len()))?;
-        ledger.seeds.iter().try_for_each(|(key, seed)| put(&|out| out.extend(key.0.iter().chain(&seed.0))))
+        ledger.seeds.sorted().iter().try_for_each(|(key, seed)| put(&|out| out.extend(key.0.iter().chain(&seed.0))))
     }
 
     /// Resumes after the block with this header. Nothing is trusted until [`Replay::finish_with`] has compared the
@@ -109,12 +107,14 @@ fn read_ledger(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), Decod
         let key = reader.bytes16(KEY_BYTES_MAX, "key")?.to_vec();
         values.insert(key, reader.bytes32(VALUE_BYTES_MAX, "value")?.to_vec());
     }
-    let mut holds = BTreeMap::new();
     for _ in 0..reader.u64("holds")? {
         let id = RequestId::parse(reader.text8("hold")?).map_err(|error| DecodeError::field("hold", error))?;
-        holds.insert(id, Pending::decode(reader.bytes16(usize::MAX, "hold")?)?);
+        // No state root would show that a repeated hold has reserved its amount twice.
+        if registry.holds.get(&id).is_some() {
+            return Err(DecodeError::field("hold", "is repeated"));
+        }
+        registry.holds.restore(id, Pending::decode(reader.bytes16(usize::MAX, "hold")?)?);
     }
-    registry.holds = Pendings::new(holds);
     registry.members = Members::decode(values.get(MEMBERS_KEY).map_or(&[], Vec::as_slice))?;
     registry.members.read_past(reader)?;
     registry.assets = values.get(ASSETS_KEY).map(|bytes| Assets::decode(bytes)).transpose()?.unwrap_or_default();

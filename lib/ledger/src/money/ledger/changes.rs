@@ -229,7 +229,9 @@ impl Ledger {
         }
         registry.level = changes.level.or(registry.level);
         registry.controls.adopt(&changes.controls);
-        registry.refunds.extend(changes.refunds.iter().map(|(id, total)| (id.clone(), total.clone())));
+        for (id, total) in &changes.refunds {
+            registry.refunds.insert(id.clone(), total.clone());
+        }
         registry.holds.adopt(&changes.holds);
         self.values.extend(changes.values.iter().map(|(key, value)| (key.clone(), value.clone())));
     }

@@ -1,9 +1,10 @@
 //! Evicts archived data, and determines which of it a batch needs: see [`crate::chain::archive`].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use super::{Ledger, rules};
 use crate::chain::archive::Fetched;
+use crate::collections::map::Map;
 use crate::money::holds::{Pending, pending_key};
 use crate::money::refunds::returned_key;
 use crate::money::request::{Operation, Request};
@@ -13,10 +14,14 @@ use crate::names::RequestId;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Evictable {
     changes: VecDeque<(u64, RequestId)>,
-    latest: BTreeMap<RequestId, u64>,
+    latest: Map<RequestId, u64>,
 }
 
 impl Evictable {
+    pub fn salt(&mut self, salt: u64) {
+        self.latest.salt(salt);
+    }
+
     pub fn push(&mut self, height: u64, id: &RequestId) {
         self.changes.push_back((height, id.clone()));
         self.latest.insert(id.clone(), height);

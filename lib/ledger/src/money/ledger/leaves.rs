@@ -7,10 +7,9 @@
 //! The backfill blinds all of them with one seed. The cursor alone then determines the form of any older leaf, so a
 //! replay needs no tree.
 
-use std::collections::BTreeMap;
-
 use super::resolve::uncommitted_state;
 use super::{Changes, Effects, Executed, Ledger, Slot, rules, value_key};
+use crate::collections::map::Map;
 use crate::collections::prefetch::PER_PASS;
 use crate::hash::{Hash, Messages};
 use crate::money::account_state::AccountState;
@@ -48,7 +47,7 @@ impl Backfill {
 
 /// The seeds of all leaves except accounts, which keep theirs in their rows. A finished hold has no leaf, but keeps its
 /// seed until eviction, to distinguish it from one that finished before level 3.
-pub(crate) type Seeds = BTreeMap<Hash, Seed>;
+pub(crate) type Seeds = Map<Hash, Seed>;
 
 impl Ledger {
     /// The backfill after these blocks, which are executed and not yet adopted.
@@ -127,7 +126,9 @@ impl Ledger {
         let values = changes.values.keys().map(|key| value_key(key));
         let holds = changes.holds.rows.keys();
         let keys = values.chain(holds.map(pending_key)).chain(changes.refunds.keys().map(returned_key));
-        self.seeds.extend(keys.map(|key| (key, seed)));
+        for key in keys {
+            self.seeds.insert(key, seed);
+        }
     }
 
     /// Builds the state tree from the contents in memory and the `evicted` leaves. Hashes every leaf.
@@ -143,12 +144,12 @@ impl Ledger {
             let key = value_key(key);
             leaf(key, Hash::of(&[value]), self.seed_of(&key, self.seeds.get(&key).copied()))
         }));
-        leaves.extend(registry.holds.rows().iter().filter_map(|(id, hold)| {
+        leaves.extend(registry.holds.table().unordered().filter_map(|(id, hold)| {
             let key = pending_key(id);
             let seed = self.seed_of(&key, self.seeds.get(&key).copied());
             (hold.is_open() || seed.is_none()).then(|| hold_leaf(key, hold, seed))
         }));
-        let refunds = registry.refunds.iter().filter(|(_, total)| total.is_refunded());
+        let refunds = registry.refunds.unordered().filter(|(_, total)| total.is_refunded());
         leaves
             .extend(refunds.map(|(id, total)| self.refund_leaf(id, total, self.seeds.get(&returned_key(id)).copied())));
         let mut tree = Smt::default();

@@ -76,6 +76,16 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
+    /// See [`State::salt_tables`](crate::State::salt_tables).
+    pub fn salt(&mut self, salt: u64) {
+        self.registry.accounts.salt(salt);
+        self.registry.holds.salt(salt);
+        self.registry.refunds.salt(salt);
+        self.ids.salt(salt);
+        self.seeds.salt(salt);
+        self.evictable.salt(salt);
+    }
+
     /// Returns the decision for a request whose id is already used.
     pub fn decide(&self, fetched: &Fetched, request: &Request) -> Option<Decision> {
         self.record(fetched, &request.id).map(|record| self.decide_repeat(record, request, request.digest()))
