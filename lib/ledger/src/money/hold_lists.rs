@@ -1,7 +1,7 @@
 //! Finds the open holds of one account, or those that await approval, without a pass over all holds.
 //!
-//! It keeps only their deadlines, under a hash of the account's name, because small entries are quicker to find. Readers
-//! filter the holds that have these deadlines, so two names with the same hash cost only time.
+//! It keeps only their deadlines, under a hash of the account's name, because small entries are quicker to find.
+//! Readers filter the holds that have these deadlines, so two names with the same hash cost only time.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -211,3 +211,28 @@ impl Ledger {
 pub fn value_key(key: &[u8]) -> Hash {
     Hash::of(&[VALUE_DOMAIN, key])
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::{Amount, Money, Pending, Returned, Seed};
+
+    #[test]
+    fn salt_reaches_the_tables_whose_keys_clients_choose() {
+        let mut ledger = Ledger::default();
+        let world = Account::world(Asset::NONE);
+        let amount = Money { amount: Amount::new(1).unwrap(), asset: Asset::NONE };
+        for number in 0..20 {
+            let id = RequestId::parse(&number.to_string()).unwrap();
+            ledger.registry.holds.restore(id.clone(), Pending::new(world.clone(), world.clone(), amount, 1));
+            ledger.seeds.insert(crate::pending_key(&id), Seed([0; 16]));
+            ledger.registry.refunds.insert(id.clone(), Returned::new(1, id));
+        }
+        let before = ledger.clone();
+        ledger.salt(7);
+        assert!(ledger.registry.holds.table().unordered().ne(before.registry.holds.table().unordered()));
+        assert!(ledger.registry.refunds.unordered().ne(before.registry.refunds.unordered()));
+        assert!(ledger.seeds.unordered().ne(before.seeds.unordered()));
+    }
+}
