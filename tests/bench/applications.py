@@ -22,7 +22,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
-from bank import PATIENCE, DevCluster, processor_time, say, spread
+from bank import PATIENCE, DevCluster, memory_mib, processor_time, say, spread
 from peers import Missing
 
 CONNECTIONS = 64
@@ -109,6 +109,7 @@ def applications(
                 figures = measure(load, targets[load.targets])
             if name in loads:
                 yield PREFIX + name, figures
+        yield PREFIX + "memory", {"mib": memory_mib(bank)}
 
 
 def servers_time(bank: DevCluster) -> float:

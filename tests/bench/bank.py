@@ -64,6 +64,12 @@ def figure(path, name):
     return int(line.split()[1])
 
 
+def memory_mib(cluster):
+    """The mean resident memory of its nodes."""
+    sizes = [figure(f"/proc/{node['pid']}/status", "VmRSS") for node in cluster.description()["nodes"]]
+    return sum(sizes) / len(sizes) / 1024
+
+
 class Bank(DevCluster):
     """`bankctl dev up` on a folder, for a `with` statement."""
 
