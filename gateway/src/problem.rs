@@ -200,6 +200,8 @@ impl From<ApiError> for Problem {
                 );
                 StatusCode::SERVICE_UNAVAILABLE
             }
+            // Only a read names a block, so this is never the ledger's refusal.
+            FailKind::Refused if code == codes::UNKNOWN_BLOCK => StatusCode::NOT_FOUND,
             FailKind::Refused => of_refusal(&code),
             FailKind::NotExecuted => StatusCode::SERVICE_UNAVAILABLE,
             FailKind::Unknown => StatusCode::GATEWAY_TIMEOUT,
@@ -250,6 +252,7 @@ mod tests {
             (FailKind::Refused, "insufficient_funds", 422, 422),
             (FailKind::Refused, "id_reused", 409, 409),
             (FailKind::Refused, "unknown_account", 422, 404),
+            (FailKind::Refused, "unknown_block", 404, 404),
             (FailKind::NotExecuted, "no_leader", 503, 503),
             (FailKind::Unknown, "outcome_unknown", 504, 504),
             (FailKind::Corruption, "bad_block", 500, 500),
