@@ -240,3 +240,21 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn snapshot_does_not_depend_on_the_salt_of_the_tables() {
+    let (mut state, mut blocks) = finalized(3, Vec::new());
+    blocks.push(push(&mut state, numbered("hold", 20, |_| pending("alice", "bob", 1, 99))).0);
+    assert_eq!(state.pendings().open().count(), 20);
+    let [one, other] = [7, 8].map(|salt| {
+        let (mut replay, _) = Replay::new(&genesis().block().unwrap(), salt).unwrap();
+        for block in &blocks {
+            drop(replay.push(block).unwrap());
+        }
+        replay.evict();
+        let mut bytes = Vec::new();
+        replay.write_snapshot(|piece| std::io::Write::write_all(&mut bytes, piece)).unwrap();
+        bytes
+    });
+    assert_eq!(one, other);
+}
