@@ -7,7 +7,8 @@ MONTH = "from=<first>&to=<last>"
 HOLD = "bankctl hold team:1 team:2 5 --id <new>"
 PAY = '"from":"team:1","to":"busy","amount":"1.00"'
 
-# Reads come first, so that the writes do not change their answers.
+# Reads come first, so that the writes do not change their answers. A node paces the reviews of attestations,
+# and the attestation before each one outlasts that pause.
 OPERATIONS = f"""\
 GET /v1/accounts/busy
 GET /v1/accounts/busy?at=<last>
@@ -44,7 +45,7 @@ GET /v1/search?q=absent
 GET /v1/export?format=csv&{MONTH}
 GET /v1/blocks?limit=5
 GET /v1/blocks/1
-GET /v1/events?account=team:0&follow=false
+GET /v1/events?from=1&account=team:0&follow=false
 GET /v1/assets
 GET /v1/period
 GET /v1/keys
@@ -122,7 +123,7 @@ bankctl transfer team:1 busy 1 --id <new> && SUBMIT /refund/review?id=<new>-back
 SUBMIT /open/review?id=<new>&account=<new>
 SUBMIT /freeze/review?id=<new>&account=team:9&frozen=true
 SUBMIT /period/review?id=<new>&how=close&day=<first>
-SUBMIT /attest/review?id=<new>&prefix=team:
+bankctl attest team: && SUBMIT /attest/review?id=<new>&prefix=team:
 bankctl transfer team:1 busy 1
 bankctl deposit busy 1
 bankctl withdraw busy 1
