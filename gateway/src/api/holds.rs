@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
+use raftbank_client::api::codes;
 use raftbank_client::bodies::{
     HoldBody, HoldsBody, NewMetadata, NewStep, Sources, null_as_default, optional_amount, pairs,
 };
@@ -188,7 +189,11 @@ pub async fn open_holds(
         let page = match list {
             Some(HoldList::AwaitingApproval) => client.awaiting_approval(after).await,
             Some(HoldList::Of(account)) => client.held(Some(account.to_string()), after).await,
-            None => client.held(None, after).await,
+            // The holds of one account are indexed. A token may name an account that is not open yet.
+            None => match client.held(rights.only_account().map(str::to_owned), after.clone()).await {
+                Err(error) if error.code == codes::UNKNOWN_ACCOUNT => client.held(None, after).await,
+                page => page,
+            },
         };
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
         page.rows.retain_mut(|(_, hold)| rights.visible_hold(hold).map(|visible| *hold = visible).is_some());
