@@ -3,6 +3,7 @@
 use std::thread;
 
 use raftbank_api::{ApiError, FailKind};
+use raftbank_tests::cluster::Plan;
 use raftbank_tests::tap::Tap;
 use raftbank_tests::wait::eventually;
 use serde_json::json;
