@@ -22,8 +22,14 @@ pub struct Tap {
     seen: Arc<Mutex<Vec<String>>>,
     failing: Arc<Mutex<Vec<(&'static str, ApiError)>>>,
     quorum_checks: Arc<AtomicUsize>,
-    /// Requests with this name wait.
-    delayed: Arc<(Mutex<Option<&'static str>>, Condvar)>,
+    delayed: Arc<(Mutex<Option<Delay>>, Condvar)>,
+}
+
+/// Requests with this name wait, once the exempt ones have passed.
+#[derive(Debug)]
+struct Delay {
+    name: &'static str,
+    exempt: usize,
 }
 
 impl Tap {
@@ -70,7 +76,12 @@ impl Tap {
 
     /// From now on, holds back the requests with this name, and those behind them on their connections.
     pub fn delay(&self, name: &'static str) {
-        *lock(&self.delayed.0) = Some(name);
+        self.delay_after(name, 0);
+    }
+
+    /// Like [`Tap::delay`], but lets the next `exempt` such requests pass.
+    pub fn delay_after(&self, name: &'static str, exempt: usize) {
+        *lock(&self.delayed.0) = Some(Delay { name, exempt });
     }
 
     /// Forwards all requests again.
@@ -115,7 +126,13 @@ impl Tap {
             self.quorum_checks.fetch_add(1, Ordering::Relaxed);
         }
         let (delayed, changed) = &*self.delayed;
-        drop(changed.wait_while(lock(delayed), |delayed| *delayed == Some(&name)));
+        drop(changed.wait_while(lock(delayed), |delayed| match delayed {
+            Some(delay) if delay.name == name && delay.exempt > 0 => {
+                delay.exempt -= 1;
+                false
+            }
+            delay => delay.as_ref().is_some_and(|delay| delay.name == name),
+        }));
         let fails = |failing: &str| failing == name || (failing == Self::QUORUM_CHECKS && needs_quorum);
         lock(&self.failing).iter().find(|(failing, _)| fails(failing)).map(|(_, error)| error.clone().into())
     }

@@ -1,10 +1,11 @@
 //! A newcomer's slips get the advice that fits them.
 
 use std::process::Command;
-use std::time::Instant;
+use std::thread;
 
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{Ctl, DevUp, eventually};
+use raftbank_tests::tap::Tap;
 
 fn complaint(ctl: &Ctl, line: &str) -> String {
     String::from_utf8(ctl.run(&line.split(' ').collect::<Vec<_>>()).unwrap().stderr).unwrap()
@@ -55,18 +56,32 @@ fn development_cluster_gets_the_real_cause_and_its_own_commands() {
 
 #[tokio::test]
 async fn lead_waits_for_a_member_that_is_a_moment_late() {
-    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     let late = (leader + 1) % 3;
     let name = format!("n{}", late + 1);
     let ctl = cluster.ctl(leader);
+    let is_working = || ctl.json(&["member"]).unwrap()["members"][late]["working"] == true;
     cluster.kill_node(late).unwrap();
-    eventually("the leader misses the member", || {
-        let start = Instant::now();
-        let is_missed = ctl.object(&["lead", &name]).unwrap().1["error"]["code"] == "member_unreachable";
-        assert!(!is_missed || start.elapsed().as_secs() >= 2, "it gave up at once");
-        is_missed
+    eventually("the leader misses the member", || !is_working());
+    assert_eq!(ctl.object(&["lead", &name]).unwrap().1["error"]["code"], "member_unreachable");
+
+    // The repeat is held back, so that the member may take any time to start.
+    let tap = Tap::start(&cluster.socket(leader)).unwrap();
+    tap.delay_after("Lead", 1);
+    let waiting = Ctl::new(&tap.socket, &tap.socket, &ctl.file("")).within("120s");
+    let lead = thread::spawn(move || waiting.json(&["lead", &name]));
+    let mut attempts = 0;
+    eventually("the command repeats its request", || {
+        attempts += tap.take().iter().filter(|request| *request == "Lead").count();
+        attempts == 2
     });
+    cluster.start_node(late).unwrap();
+    cluster.converged().await.unwrap();
+    eventually("the leader hears the member", is_working);
+    tap.heal();
+    lead.join().unwrap().unwrap();
+    assert_eq!(cluster.leader().await.unwrap(), late);
 }
 
 #[tokio::test]
