@@ -92,7 +92,7 @@ statement cash:ada --from 0 --to 999 --limit 2 --after NEXT
 statement cash:bo --from 0 --to 999 --limit 9 -o csv
 find --meta order=20
 totals cash:
-totals s --at 10
+totals 's*' --at 10
 verify-receipt receipt-owed-1.txt --keys keys.txt
 verify-receipt balance-attested.txt --keys keys.txt
 verify-receipt receipt-cosigned.txt --keys keys-one-of-two.txt
@@ -111,12 +111,22 @@ verify-receipt receipt-chargeback-cash-bo.txt --keys keys.txt
 holds buyer
 time-zone
 show evening
-turnover s --from 2020-02-01 --to 2100-01-01
+turnover 's*' --from 2020-02-01 --to 2100-01-01
 turnover cash: --to 2100-01-01 --group counterpart
 turnover shop --to 2100-01-01 --group month -o csv
 verify-receipt receipt-order-1.txt --keys keys-history.txt
 turnover --account shop --to 2100-01-01
 blocks --to 7 --limit 2
+show call
+show chat-paid
+holds cash:eve
+history cash:eve --from 0 --to 999
+receipt call-1 --checkpoint checkpoint.txt
+verify-receipt receipt-call.txt --keys keys.txt
+verify-receipt receipt-call-1-cash-eve.txt --keys keys.txt
+balance alice --at block:5
+accounts --prefix cash: --min-balance 0 --max-balance 50
+turnover shop --to 2100-01-01 --exclude fees
 ~block latest
 ~version
 ~keys --history
@@ -143,7 +153,7 @@ GET /v1/requests/missing admin
 GET /v1/nothing admin
 GET /v1/accounts/alice expiring
 GET /v1/accounts/alice metrics
-GET /v1/accounts?prefix=s&at=2020-02-29 admin
+GET /v1/accounts?prefix=s*&at=2020-02-29 admin
 GET /v1/accounts/seller?at=2020-02-29 admin
 GET /v1/accounts/seller/history?order=desc&limit=2 admin
 GET /v1/holds?account=buyer admin
@@ -163,13 +173,16 @@ GET /v1/requests/stay admin
 GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2 admin
 GET /v1/accounts/cash:ada/statement?from=0&to=999&limit=2&after=NEXT admin
 GET /v1/search?q=order:20+15.00 admin
-GET /v1/turnover?prefix=s&to=2100-01-01&limit=1 admin
-GET /v1/turnover?prefix=s&to=2100-01-01&limit=1&after=NEXT admin
+GET /v1/turnover?prefix=s*&to=2100-01-01&limit=1 admin
+GET /v1/turnover?prefix=s*&to=2100-01-01&limit=1&after=NEXT admin
 GET /v1/turnover?prefix=cash:&to=2100-01-01&group=day customer
 GET /v1/turnover?account=shop&to=2100-01-01 admin
 GET /v1/holds/stay admin
 GET /v1/holds/hold-voided admin
 GET /v1/holds/hold-voided customer
+GET /v1/holds/call admin
+GET /v1/accounts?prefix=cash:&min_balance=0&max_balance=50 admin
+GET /v1/turnover?account=shop&to=2100-01-01&exclude=fees admin
 GET /v1/accounts/alice local
 GET /v1/checkpoint?witnessed=true admin
 GET /v1/export?format=chain admin
@@ -264,6 +277,10 @@ deposit alice 2 --id new-57
 withdraw alice 1 --id new-58
 capture stay 1 --partial --id new-59
 refund new-56 --amount 0.50 --id new-60
+capture call 2 --partial --id new-61
+refund chat-paid --id new-62
+POST /v1/holds admin new-63 {"from":["promo:eve","cash:eve"],"to":"shop","amount":"3","expires_in_s":60}
+POST /v1/holds/call/post admin new-64 {}
 ~backup backups --rotate never --keep 1 --state backups.state
 ~cluster new bank n1=127.0.0.1 n2=localhost n3=[::1]:7500 --asset EUR --expires-in 1s
 ~cluster add n5=127.0.0.5 --expires-in 1s

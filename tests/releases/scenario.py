@@ -46,9 +46,9 @@ class Bank:
 MAIN_BANK = "raft"
 BANKS = [
     # Finalized midway, as an upgraded cluster is, so that it has blocks and proofs from before and after levels 4
-    # and 5.
+    # to 6.
     Bank(MAIN_BANK, "raft", level=3, has_assets=True, clock_runs=False),
-    Bank("paxos", "paxos", level=5, has_assets=True, clock_runs=False, time_zone="Asia/Tokyo"),
+    Bank("paxos", "paxos", level=6, has_assets=True, clock_runs=False, time_zone="Asia/Tokyo"),
     Bank("no-assets", None, level=1, has_assets=False, clock_runs=True),
 ]
 
@@ -152,16 +152,31 @@ LEVEL_5 = """
 time-zone America/Los_Angeles --id zone-1
 transfer buyer shop 1 --id evening
 """
+# Holds on several accounts: one stays open after a partial capture, one is captured and refunded, and one is voided.
+LEVEL_6 = """
+transaction wallet.json --id wallet
+hold promo:eve,cash:eve shop 12 --expires-in 30d --meta order=21 --id call
+capture call 7 --partial --id call-1
+adjust call 9 --id call-longer
+refund call-1 3 --id refund-call
+hold promo:eve,cash:eve shop 999 --id call-declined !insufficient_funds
+hold promo:eve,cash:eve shop 6 --id chat
+capture chat 4 --id chat-paid
+hold promo:eve,cash:eve shop 2 --id fax
+void fax --id fax-voided
+"""
 # The requests for which an account's receipt is saved: at least one for each kind of movement.
 ACCOUNT_RECEIPTS = {
     "buyer": ["purchase", "refund-purchase", "bike-paid", "helmet-voided", "reserve", "evening"],
     "shop": ["purchase"],
     "cash:ada": ["draw-1", "stay-longer", "minibar", "refund-minibar"],
     "cash:bo": ["chargeback"],
+    "cash:eve": ["call", "call-1", "refund-call"],
 }
-# The requests of levels 2 to 4 whose receipts are saved.
+# The requests of levels 2 to 6 whose receipts are saved.
 LATER_RECEIPTS = """
 capture-17 mixed freeze-2 onboard kyc-1 draw-1 stay-longer refund-stay minibar chargeback sweep-1 owed-1 bike-paid
+call call-1 chat-paid
 """
 TRANSACTIONS = {
     "capture.json": [
@@ -183,6 +198,12 @@ TRANSACTIONS = {
     "purchase.json": [
         {"op": "transfer", "from": "buyer", "to": "shop", "amount": "30", "memo": "théière"},
         {"op": "transfer", "from": "shop", "to": "fees", "amount": "0.90", "memo": "fee"},
+    ],
+    "wallet.json": [
+        {"op": "open", "account": "promo:eve", "asset": "EUR"},
+        {"op": "open", "account": "cash:eve", "asset": "EUR"},
+        {"op": "transfer", "from": "fees", "to": "promo:eve", "amount": "5"},
+        {"op": "transfer", "from": "fees", "to": "cash:eve", "amount": "40"},
     ],
     "reserve.json": [{"op": "hold", "id": "table", "from": "buyer", "to": "shop", "amount": "6", "expires_in_s": 60}],
 }
@@ -216,7 +237,7 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
             (cluster.dir / name).write_text(json.dumps({"steps": steps}))
         write(cluster, bank, LEVEL_2)
         cluster.ctl("upgrade", "finalize")
-        write(cluster, bank, LEVEL_3 + LEVEL_4 + LEVEL_5)
+        write(cluster, bank, LEVEL_3 + LEVEL_4 + LEVEL_5 + LEVEL_6)
         back_up(cluster, bank, rotate="now")
     pay_over_http(cluster, bank)
     save(cluster, "keys.txt", "keys", "--since", "keys-first.txt")
@@ -321,7 +342,7 @@ def pay_over_http(cluster: Cluster, bank: Bank) -> None:
     if bank.has_assets:
         cluster.token("import")
         secrets["local"] = cluster.token("add", "local", "--role", "read", "--local")
-    cluster.token("revoke", "gone")
+    cluster.token("revoke", "gone", *([] if bank.has_assets else ["--local"]))
     (cluster.dir / "secrets.json").write_text(json.dumps(secrets))
     cluster.start(GATEWAY)
     connection = cluster.connect()
