@@ -5,7 +5,7 @@ use std::fmt;
 
 use raftbank_ledger::Hash;
 
-use crate::error::{OTHER_KEYS, ProofError};
+use crate::error::ProofError;
 use crate::key::{KeyKind, SignerKey, VerifierKey, origin};
 use crate::keys::Keys;
 use crate::text::{self, Lines};
@@ -109,8 +109,8 @@ impl Checkpoint {
     /// The cluster differs, or a signature is invalid or missing.
     pub fn check<'a>(&self, keys: &'a Keys) -> Result<Vec<&'a str>, ProofError> {
         if self.head.cluster_id != keys.cluster_id() {
-            return Err(ProofError::Keys(format!(
-                "{OTHER_KEYS}: the checkpoint is for {}, but the keys file is for {}",
+            return Err(ProofError::OtherCluster(format!(
+                "the checkpoint is for {}, but the keys file is for {}",
                 origin(&self.head.cluster_id),
                 keys.origin()
             )));
@@ -167,19 +167,19 @@ impl Checkpoint {
         let of = voters.len();
         let quorum = voters.len() / 2 + 1;
         if nodes < quorum {
-            let mut why = format!("{OTHER_KEYS}: {nodes} of {of} nodes have signed; {quorum} are needed");
+            let mut why = format!("{nodes} of {of} nodes have signed; {quorum} are needed");
             if unknown > 0 {
                 why += ". Other signatures are from keys that the keys file does not list for that height";
             } else {
                 why += ". Its last lines may also have been cut off";
             }
-            return Err(ProofError::Signature(why));
+            return Err(ProofError::TooFewSignatures(why));
         }
         let of = all_witnesses.len();
         if witnesses < required {
             let needed = if required < of { format!("; it requires {required}") } else { String::new() };
-            let why = format!("{OTHER_KEYS}: {witnesses} of {of} witnesses in the keys file have signed{needed}");
-            return Err(ProofError::Signature(why));
+            let why = format!("{witnesses} of {of} witnesses in the keys file have signed{needed}");
+            return Err(ProofError::TooFewSignatures(why));
         }
         Ok(names)
     }

@@ -4,8 +4,6 @@ use raftbank_ledger::{DecodeError, MerkleError, StateProofError};
 
 /// Characters kept at each end of a long reason.
 const KEPT_CHARS: usize = 120;
-/// Begins the reason if other keys may accept the proof.
-pub(crate) const OTHER_KEYS: &str = "not checkable with these keys";
 
 /// The reason why a proof, checkpoint or key is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -18,12 +16,18 @@ pub enum ProofError {
         /// The reason.
         why: String,
     },
-    /// The keys file is invalid, or belongs to another cluster.
+    /// The keys file is invalid.
     #[error("{0}")]
     Keys(String),
-    /// The checkpoint's signatures are invalid or insufficient.
+    /// The checkpoint and the keys file are of different clusters.
+    #[error("not checkable with these keys: {0}")]
+    OtherCluster(String),
+    /// A signature is invalid, or from a signer who had no right to sign.
     #[error("{0}")]
     Signature(String),
+    /// Too few of the given keys have signed.
+    #[error("not checkable with these keys: {0}")]
+    TooFewSignatures(String),
     /// The hashes do not prove what is claimed.
     #[error("not proven: {0}")]
     NotProven(String),
@@ -43,8 +47,8 @@ impl ProofError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Malformed { .. } => "malformed",
-            Self::Keys(_) => "wrong_keys",
-            Self::Signature(_) => "not_signed",
+            Self::Keys(_) | Self::OtherCluster(_) => "wrong_keys",
+            Self::Signature(_) | Self::TooFewSignatures(_) => "not_signed",
             Self::NotProven(_) => "not_proven",
             Self::Newer(_) => "newer_version",
             Self::Format3 => "migration_required",
@@ -58,7 +62,7 @@ impl ProofError {
 
     /// Nothing is known to be altered, but too few of the given keys have signed.
     pub fn needs_other_keys(&self) -> bool {
-        matches!(self, Self::Keys(why) | Self::Signature(why) if why.starts_with(OTHER_KEYS))
+        matches!(self, Self::OtherCluster(_) | Self::TooFewSignatures(_))
     }
 
     pub(crate) fn undecodable(what: &'static str, error: DecodeError) -> Self {
