@@ -73,7 +73,7 @@ pub struct Args {
 
     /// Create the data directory from a complete export, as the only member of a cluster with a new identity, and exit.
     /// `bankctl import` runs this.
-    #[arg(long, value_name = "FILE", groups = ["action", "printing"])]
+    #[arg(long, value_name = "FILE", groups = ["action", "printing", "forceable"])]
     pub import: Option<PathBuf>,
 
     /// Create the data directory from a backup, as the only member of a cluster with a new identity, and exit.
@@ -113,12 +113,13 @@ pub struct Args {
 
     /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
     /// exit. Refuses while the old cluster has a leader. On a packaged node, use `bankctl cluster recover` instead.
-    #[arg(long, group = "action")]
+    #[arg(long, groups = ["action", "forceable"])]
     pub refound: bool,
 
-    /// With `--refound`: proceed although the old cluster still has a leader, or a relay says that this member was
-    /// removed. Both ledgers can then accept payments.
-    #[arg(long, requires = "refound", conflicts_with_all = actions_except("refound"))]
+    /// With `--refound`: proceed although the old cluster still has a leader, this member was removed, a relay serves
+    /// another cluster, or the relays' secret or addresses are missing. Both ledgers can then accept payments.
+    /// With `--import`: import on another of the export's voters than the first.
+    #[arg(long, requires = "forceable", conflicts_with_all = actions_except("refound").filter(|it| *it != "import"))]
     pub force: bool,
 
     /// Internal: does the job that `bankctl cluster` has recorded, and writes its result into that record.
@@ -134,7 +135,7 @@ pub struct Args {
     pub survivor_report: bool,
 
     /// Rewrite this stopped node's damaged or missing sealed log ranges from its index, and exit. A running node does so
-    /// by itself. Also use this if an earlier release has stopped the node because of such damage.
+    /// by itself.
     #[arg(long, group = "action")]
     pub repair: bool,
 

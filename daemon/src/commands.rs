@@ -83,7 +83,7 @@ fn make_member(args: &Args, config: &Config) -> Result<Option<Made>, Failure> {
         let new = &staging.new_dir();
         match args {
             Args { restore: Some(backup), .. } => restore::take(args, config, backup, new),
-            Args { import: Some(export), .. } => import::take(config, export, new),
+            Args { import: Some(export), force, .. } => import::take(config, export, new, *force),
             Args { join: Some(file), from, .. } => admission::join(config, file, &keys()?, from.as_deref(), new),
             Args { init: true, .. } => {
                 let keys = keys()?;

@@ -86,7 +86,7 @@ bankctl backup copy --rotate 30d: keep state
 bankctl backup prune copy --keep 1:
 bankctl backup verify copy: keys record
 bankctl restore copy --config node.toml: to keys from dry-run
-bankctl import chain --config node.toml:
+bankctl import chain --config node.toml: force
 bankctl keys: history since out
 bankctl keys --history: out
 bankctl checkpoint: min-height local
@@ -120,7 +120,7 @@ raftbankd --new-key:
 raftbankd --key:
 raftbankd --init: join
 raftbankd --verify data: against output
-raftbankd --import chain: output
+raftbankd --import chain: output force
 raftbankd --restore copy: to-height to-time-ms from keys dry-run output
 raftbankd --restore copy --to-height 1: from keys dry-run output
 raftbankd --migrate old: inspect checkpoint output

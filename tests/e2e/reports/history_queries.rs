@@ -214,7 +214,13 @@ async fn older_export_becomes_a_new_cluster_that_the_other_members_join() -> Res
     // A quorum of imports must not pass for the old cluster, which has acknowledged the later transfer.
     for node in [0, 1] {
         std::fs::remove_dir_all(cluster.data(node))?;
-        ctl.text(&["import", "chain", "--config", &cluster.config(node).display().to_string()])?;
+        let config = cluster.config(node).display().to_string();
+        let mut import = vec!["import", "chain", "--config", &config];
+        if node > 0 {
+            ensure!(ctl.fails(2, &import)? == "not_imported", "the same command on each member has forked the ledger");
+            import.push("--force");
+        }
+        ctl.text(&import)?;
         cluster.start_node(node)?;
         cluster.responding(node).await?;
         let status = cluster.status(node).await.context("a status")?;

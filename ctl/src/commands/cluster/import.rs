@@ -25,10 +25,16 @@ pub struct ImportArgs {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    /// Import on another of the export's voters than the first. Make sure that no other machine imports.
+    #[arg(long)]
+    force: bool,
 }
 
 pub fn run(context: &Context, args: ImportArgs) -> Result<(), Failure> {
     let file = if files::is_stdin(&args.file) { Path::new("/dev/stdin") } else { &args.file };
-    let arguments = ["--config".as_ref(), args.config.as_os_str(), "--import".as_ref(), file.as_os_str()];
+    let mut arguments = vec!["--config".as_ref(), args.config.as_os_str(), "--import".as_ref(), file.as_os_str()];
+    if args.force {
+        arguments.push("--force".as_ref());
+    }
     raftbankd::run(context.out, &arguments, "not_imported")
 }

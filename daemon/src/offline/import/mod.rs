@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 
-use raftbank_ledger::{Genesis, Tip};
+use raftbank_ledger::{Genesis, Members, Tip};
 use raftbank_os::time::utc_seconds;
 use raftbank_proofs::{Export, ExportError, ProofError};
 use raftbank_service::Failure;
@@ -18,9 +18,12 @@ use crate::offline::create::Taken;
 use crate::offline::progress::ProgressLine;
 
 /// Executes the export into the directory `new`.
-pub fn take(config: &Config, export: &Path, new: &Path) -> Result<Taken, Failure> {
+pub fn take(config: &Config, export: &Path, new: &Path, force: bool) -> Result<Taken, Failure> {
     let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
     let writer = replay(config, new, Export::new(BufReader::new(file)))?;
+    if !force {
+        refuse_further_voter(config, writer.state().members())?;
+    }
     let Tip { height, hash, time_ms, .. } = writer.state().tip();
     let log_root = writer.state().log().root().to_string();
     let json = serde_json::json!({ "schema": 1, "height": height, "head": hash.to_string(), "log_root": log_root });
@@ -30,6 +33,21 @@ pub fn take(config: &Config, export: &Path, new: &Path) -> Result<Taken, Failure
         utc_seconds(*time_ms)
     );
     Ok(Taken { writer: Some(writer), text, json, ..Taken::default() })
+}
+
+/// Each import makes a ledger of its own, and no machine can see the others' imports. So only one of the old voters may
+/// import unasked, or the same command on every member would let each balance be spent once on each.
+fn refuse_further_voter(config: &Config, members: &Members) -> Result<(), Failure> {
+    let own = &config.node.id;
+    let mut voters = members.voters().map(|(_, voter)| &voter.name);
+    let Some(first) = voters.next() else { return Ok(()) };
+    if voters.all(|voter| voter != own) {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "nothing was imported, because an import on several members forks the ledger. Import only on {first}, and add \
+         {own} with bankctl cluster add. If no other machine imports this ledger, add --force"
+    )))
 }
 
 /// Executes all blocks into a new data directory.

@@ -17,7 +17,7 @@ use crate::offline::create::{Caller, member};
 use crate::verify;
 
 pub(crate) fn import(config: &Config, export: &Path) -> Result<Made, Failure> {
-    member(config, Source::Export, Caller::Operator, &[export], |area| take(config, export, &area.new_dir()))
+    member(config, Source::Export, Caller::Operator, &[export], |area| take(config, export, &area.new_dir(), false))
 }
 
 const GENESIS: &str = "name = \"test\"\nsalt = \"salt\"\ndifficulty = 2\ntime_ms = 1000\n\
