@@ -9,7 +9,7 @@ use raftbank_client::api::codes;
 use raftbank_client::bodies::{
     HoldBody, HoldsBody, NewMetadata, NewStep, Sources, null_as_default, optional_amount, pairs,
 };
-use raftbank_client::ledger::{HoldList, RequestId};
+use raftbank_client::ledger::{HoldList, Pending, RequestId};
 use raftbank_client::{Form, Held, account, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -196,7 +196,9 @@ pub async fn open_holds(
             },
         };
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
-        page.rows.retain_mut(|(_, hold)| rights.visible_hold(hold).map(|visible| *hold = visible).is_some());
+        // A hold on several accounts has ended for those whose parts are captured.
+        let still_open = |hold: &Pending| rights.visible_hold(hold).filter(Pending::is_open);
+        page.rows.retain_mut(|(_, hold)| still_open(hold).map(|visible| *hold = visible).is_some());
         if !page.rows.is_empty() || page.next.is_none() {
             // The cursor names the last visible hold, because the node's cursor could name a foreign one.
             if page.next.is_some() {

@@ -237,3 +237,21 @@ async fn nobody_changes_a_hold_or_an_account_that_they_could_not_otherwise() {
         |account| status(&clerk, &format!("/v1/accounts/{account}/metadata"), json!({ "metadata": { "k": "v" } }));
     assert_eq!(["a0", "a1", "missing"].map(annotate), [200, 403, 403]);
 }
+
+#[tokio::test]
+async fn hold_has_ended_for_a_source_that_is_released_or_used_up() {
+    let api = Api::start(Plan::new(1)).await;
+    api.commit(PATH, "signup", &steps([open("promo"), op("transfer", transfer("a0", "promo", "3"))]));
+    let both = json!({ "from": ["promo", "a2"], "to": "a1", "amount": "10", "expires_in_s": 3_600 });
+    api.commit("/v1/holds", "call", &both);
+    let [promo, cash] = ["promo", "a2"].map(|name| api.add_token(&format!("{name} --role read --account {name}")));
+
+    api.commit("/v1/holds/call/adjust", "lower", &json!({ "amount": "3" }));
+    let payment = &api.get_as(&cash, "/v1/requests/call").json["payment"];
+    assert_eq!([&payment["state"], &payment["amounts"][0]["amount"]], ["voided", "7"]);
+
+    api.commit("/v1/holds/call/adjust", "raise", &json!({ "amount": "8" }));
+    api.commit("/v1/holds/call/post", "part", &json!({ "amount": "3", "final": false }));
+    let open_holds = |token: &str| api.get_as(token, "/v1/holds").json["pending"].as_array().unwrap().len();
+    assert_eq!([open_holds(&promo), open_holds(&cash)], [0, 1]);
+}

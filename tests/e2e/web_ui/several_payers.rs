@@ -41,3 +41,18 @@ async fn declined_payment_is_listed_on_its_value_date() {
         market.get(&format!("{page}from=2020-12-01")).lacks(&["Oak bed"]);
     }
 }
+
+#[tokio::test]
+async fn refund_by_the_holds_id_names_the_account_that_got_it() {
+    let market = Market::start().await;
+    market.write("accounts", "promo", json!({ "account": "promo" }));
+    market.write("credits", "gift", json!({ "account": "promo", "amount": "5" }));
+    let stay = json!({ "from": ["promo", "buyer"], "to": "seller", "amount": "10", "expires_in_s": 3_600 });
+    market.write("holds", "stay", stay);
+    market.write("holds/stay/post", "first", json!({ "amount": "5", "final": false }));
+    market.write("holds/stay/post", "second", json!({}));
+    market.write("requests/stay/reverse", "back", json!({ "amount": "5" }));
+    assert_eq!(market.balance("promo"), "0.00");
+    market.get("/request?id=first").has(&["was refunded to buyer"]).lacks(&["refunded to promo"]);
+    market.get("/refund?payment=second").has(&["not yet repaid"]).lacks(&["seller → buyer"]);
+}

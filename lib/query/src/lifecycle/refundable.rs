@@ -22,6 +22,9 @@ pub struct RefundablePart {
     pub refunded: u64,
     /// Whether it is one account's share of a draw, or of a hold on several accounts.
     pub is_share: bool,
+    /// Whether a further refund of its step may go to other accounts of its hold, because a refund by the hold's id
+    /// has repaid this step's payers already.
+    pub is_redirected: bool,
     /// The payment or hold under which its refunds are counted, or both, each with its latest refund.
     pub(super) counted: Vec<(RequestId, RequestId)>,
     /// Whether it is one of several captures of a hold.
@@ -112,6 +115,10 @@ fn movements_of(
         if let Some(hold) = part.1.hold().filter(|_| balance.reduced_by.is_some()) {
             counted.extend(totals.get(hold).map(|total| (hold.clone(), total.by.clone())));
         }
+        let is_owed = |(payer, money): &(&Account, Money)| {
+            balance.of_payer(payer).is_some_and(|(_, owed)| money.amount.get() <= owed)
+        };
+        let is_redirected = !balance.split(balance.left).iter().all(is_owed);
         for ((payer, paid), owed) in balance.paid.iter().zip(balance.owed()).rev() {
             let Ok(amount) = Amount::new(*paid) else { continue };
             movements.push(RefundablePart {
@@ -121,6 +128,7 @@ fn movements_of(
                 amount: Money { amount, asset: balance.asset },
                 refunded: paid - owed,
                 is_share: balance.paid.len() > 1 || matches!(part.1, Refundable::Drawn { .. }),
+                is_redirected,
                 counted: counted.clone(),
                 is_one_of_several: balance.caps.len() > 1,
             });

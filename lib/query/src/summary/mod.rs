@@ -4,12 +4,15 @@
 
 mod placed;
 mod progress;
+mod recipients;
 mod state;
 
-use raftbank_ledger::{Account, Amount, Asset, Balance, Day, Entry, EntryLine, LineKind, Money, Outcome, RequestId};
+use raftbank_ledger::{Account, Amount, Day, Entry, EntryLine, LineKind, Money, Outcome, RequestId};
 
 use self::placed::Placed;
 pub use self::progress::Progress;
+pub use self::recipients::RefundedTo;
+use self::recipients::refunded_to;
 pub use self::state::{State, main_step};
 use crate::headline::returned_to_funders;
 use crate::{PaidPart, are_funders_repaid, headline_amounts, main_line, principal_lines};
@@ -41,17 +44,6 @@ pub struct Summary {
     pub ended_by: Vec<RequestId>,
 }
 
-/// What the refunds of a payment have returned to one account.
-#[derive(Debug)]
-pub struct RefundedTo {
-    /// The account.
-    pub account: Account,
-    /// Its asset.
-    pub asset: Asset,
-    /// In minor units. The sum over several steps can exceed an [`Amount`].
-    pub units: Balance,
-}
-
 impl Summary {
     /// The summary of these lines of one request, on the ledger's day `today`, for a reader who `sees` these accounts.
     pub fn of(
@@ -65,7 +57,7 @@ impl Summary {
         // The hold of a declined transaction does not exist, and a later hold may have taken its id.
         let nothing = Progress::default();
         let progress = if is_committed { progress } else { &nothing };
-        let placed = Placed::new(lines, progress, sees);
+        let placed = Placed::new(lines, progress, &sees);
         let mut principal = placed.as_they_are_now(principal_lines(lines));
         let is_released =
             |line: &EntryLine<'_>| placed.hold(line).is_some_and(|hold| !hold.is_open() && hold.posted == 0);
@@ -113,7 +105,7 @@ impl Summary {
             amounts: headline_amounts(&principal),
             paid: headline_of(&principal, principal.iter().map(moved)),
             refunded,
-            refunded_to: refunded_to(&principal, &parts),
+            refunded_to: refunded_to(&principal, &parts, progress, sees),
             state,
             not_refunded: principal.iter().zip(&parts).filter_map(rest).collect(),
             memo: memo.unwrap_or_default().to_owned(),
@@ -126,20 +118,6 @@ impl Summary {
             ended_by,
         }
     }
-}
-
-fn refunded_to(lines: &[EntryLine<'_>], parts: &[PaidPart<'_>]) -> Vec<RefundedTo> {
-    let mut recipients: Vec<RefundedTo> = Vec::new();
-    for (line, part) in lines.iter().zip(parts).filter(|(_, part)| part.left < part.paid) {
-        let units = Balance::from(part.refunded());
-        match recipients.iter_mut().find(|known| known.account == *line.from) {
-            Some(known) => known.units += units,
-            None => {
-                recipients.push(RefundedTo { account: Account::clone(&line.from), asset: line.amount.asset, units })
-            }
-        }
-    }
-    recipients
 }
 
 /// The headline amounts of these lines if they had these minor units.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{Account, EntryLine, HoldPart, LineKind, Pending, RequestId};
+use raftbank_ledger::{Account, EntryLine, HoldPart, LineKind, Payers, Pending, PendingStatus, RequestId};
 
 use super::Progress;
 
@@ -12,8 +12,13 @@ pub(super) struct Placed(BTreeMap<RequestId, Pending>);
 
 impl Placed {
     pub fn new(lines: &[EntryLine<'_>], progress: &Progress, sees: impl Fn(&Account) -> bool) -> Self {
-        let ids = lines.iter().filter(|line| line.kind == LineKind::Hold).filter_map(|line| line.hold);
-        Self(ids.filter_map(|id| Some((id.clone(), progress.holds.get(id)?.visible_to(&sees)?))).collect())
+        let placements: Vec<_> = lines.iter().filter(|line| line.kind == LineKind::Hold).collect();
+        let shown = |of_step: &[&EntryLine<'_>]| {
+            let id = of_step[0].hold?;
+            let hold = progress.holds.get(id)?;
+            Some((id.clone(), hold.visible_to(&sees).or_else(|| released(of_step))?))
+        };
+        Self(placements.chunk_by(|one, next| one.step == next.step).filter_map(shown).collect())
     }
 
     /// The hold that a line placed.
@@ -44,6 +49,15 @@ impl Placed {
         }
         current
     }
+}
+
+/// The hold of these lines after an adjustment has released all of their payers. For them, that is a void.
+fn released(lines: &[&EntryLine<'_>]) -> Option<Pending> {
+    let payers: Vec<_> = lines.iter().map(|line| Account::clone(&line.from)).collect();
+    let shares: Vec<_> = lines.iter().map(|line| line.amount.amount.get()).collect();
+    let amount = lines[0].amount.with_units(shares.iter().sum())?;
+    let hold = Pending::requested(&payers, &lines[0].to, amount);
+    Some(Pending { from: Payers::new(&payers, &shares), status: PendingStatus::Voided, ..hold })
 }
 
 /// What a hold has captured and may still capture, or else what it released.

@@ -183,6 +183,7 @@ impl RefundForm<'_> {
 fn heading(step: &RefundableStep) -> Markup {
     html! { span.name {
         span.name { (step.payee) } " → "
+        @if step.payers.is_empty() { "the hold's accounts that are not yet repaid" }
         @for (at, payer) in step.payers.iter().rev().enumerate() { @if at > 0 { ", then " } span.name { (payer) } }
         @if !step.memo.is_empty() { " " span.faint { (text(&step.memo)) } }
     } }

@@ -22,7 +22,7 @@ pub struct Remainder {
 /// One step or leg of a payment.
 pub struct RefundableStep {
     pub number: u8,
-    /// Only a draw has several.
+    /// Who gets its refund. Empty if that is not who paid.
     pub payers: Vec<Account>,
     pub payee: Account,
     pub asset: Asset,
@@ -55,7 +55,7 @@ impl Remainder {
             let line = lines.iter().find(|line| is_numbered && line.step == usize::from(first.step));
             RefundableStep {
                 number: first.step,
-                payers: parts.iter().map(|part| part.from.clone()).collect(),
+                payers: parts.iter().filter(|part| !part.is_redirected).map(|part| part.from.clone()).collect(),
                 payee: first.to.clone(),
                 asset: first.amount.asset,
                 paid: parts.iter().map(|part| Balance::from(part.amount)).sum(),
