@@ -5,15 +5,13 @@ from __future__ import annotations
 import json
 import os
 import signal
-import sys
 import time
 from collections.abc import Callable
 from contextlib import closing
 from http.client import HTTPConnection
-from typing import Any
 from urllib.parse import unquote
 
-from harness import Harness, wait_for
+from harness import Harness
 
 
 class Answers(Harness):
@@ -32,25 +30,6 @@ class Answers(Harness):
         self.assertEqual(self.pay("a", "999999"), {"error": "Refused", "id": self.key("a")})
         self.assertEqual(self.pay("a"), {"error": "IdReused", "id": self.key("a")})
         self.assert_received(0)
-
-    def test_only_lost_replies_are_unknown_until_a_retry(self) -> None:
-        proxy = self.through_proxy(self.cluster.url, timeout_s=0.3)
-        proxy.replies_to_lose = sys.maxsize
-        # On a busy machine, the timeout can expire before anything is sent.
-        wait_for("an unknown outcome", lambda: self.pay("a") == {"error": "Unknown", "id": self.key("a")})
-        self.connect(self.cluster.url)
-        self.assertIsInstance(self.pay("a"), bool)
-        self.assert_received(1)
-
-    def test_stalled_body_ends_with_the_timeout(self) -> None:
-        proxy = self.through_proxy(self.cluster.url, timeout_s=0.3)
-        proxy.stalls = True
-
-        def stalls_in_time() -> bool:
-            return self.pay("a") == {"error": "Unknown", "id": self.key("a")} and 201 in proxy.statuses
-
-        wait_for("an unknown outcome", stalls_in_time)
-        self.assert_received(1)
 
     def test_interim_responses_are_skipped(self) -> None:
         proxy = self.through_proxy(self.cluster.url, timeout_s=20)
@@ -139,15 +118,6 @@ class Answers(Harness):
         self.call("close_soon")
         self.assertIsNone(self.call("next_event"))
 
-    def test_request_without_a_response_is_unknown(self) -> None:
-        error = self.without_a_response("pay", self.key("a"), self.payee, "1")
-        self.assertEqual(error, {"error": "Unknown", "id": self.key("a")})
-
-    def test_error_of_a_batch_counts_the_rows_in_doubt(self) -> None:
-        failure = self.without_a_response("fail_batch", self.rows(2))
-        self.assertEqual(failure["error"], "Unknown")
-        self.assertIn("2 more may be", failure["message"])
-
     def test_replayed_refusal_says_so(self) -> None:
         self.through_proxy(self.cluster.url).replies_to_lose = 1
         for duplicate in (False, True):
@@ -227,9 +197,6 @@ class Answers(Harness):
 
     def bad_memo(self) -> str:
         return "long" * 100 if self.is_typed else "thanks \ud83c"
-
-    def rows(self, count: int) -> list[dict[str, Any]]:
-        return [{"id": self.key(str(at)), "to": self.payee, "amount": "1"} for at in range(count)]
 
     def pay_and_follow_while_killing(self, pid: int, kill: Callable[[], object]) -> None:
         self.follow_one_payment()

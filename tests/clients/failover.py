@@ -167,21 +167,6 @@ class Failover(Harness):
         self.assertIn("error", self.call("pay_many", [self.key("a")], self.payee))
         self.assertLess(proxy.writes, 8)
 
-    def test_download_times_out_only_on_silence(self) -> None:
-        self.connect(self.cluster.url)
-        self.pay("a")
-        proxy = self.proxy()
-
-        def arrives(timeout_s: float) -> bool:
-            proxy.drip_s = 1.2 * timeout_s
-            self.connect(proxy.url, timeout_s=timeout_s)
-            return self.call("statement", self.payee) == "1"
-
-        self.assert_at_some_scale(arrives, (0.5, 2, 8, 20))
-        stalling = self.through_proxy(self.cluster.url, timeout_s=0.3)
-        stalling.stalls = True
-        self.assertEqual(self.call("statement", self.payee)["error"], "NotExecuted")
-
     def test_extra_headers_and_raw_json(self) -> None:
         proxy = self.through_proxy(self.cluster.url)
         raw = self.call("pay_with_headers", self.key("a"), self.payee, {"traceparent": "00-7"})

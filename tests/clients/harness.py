@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -48,11 +48,8 @@ class Harness:
     # Its language cannot express a float as an amount or a number as a name, and it sends no malformed text.
     is_typed = False
 
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.cluster = shared_cluster()
-
     def setUp(self) -> None:
+        self.cluster = shared_cluster()
         self.driver = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                                        start_new_session=True)
         self.addCleanup(self.end_driver)
@@ -89,17 +86,6 @@ class Harness:
         self.addCleanup(forwarder.close)
         return forwarder
 
-    def without_a_response(self, *command: object) -> Any:
-        """On a busy machine, the timeout can expire before the body is sent. Then it tries again."""
-
-        def attempt() -> Any:
-            silent = self.through_proxy(self.cluster.url, timeout_s=0.3)
-            silent.writes_to_swallow = sys.maxsize
-            reply = self.call(*command)
-            return reply if 0 in silent.statuses else None
-
-        return wait_for("a request", attempt)
-
     def proxy(self, url: str | None = None) -> Proxy:
         proxy = Proxy(url or self.cluster.url)
         self.addCleanup(proxy.close)
@@ -126,12 +112,11 @@ class Harness:
     def pay(self, name: str, amount: str = "1") -> Any:
         return self.call("pay", self.key(name), self.payee, amount)
 
+    def rows(self, count: int) -> list[dict[str, Any]]:
+        return [{"id": self.key(str(at)), "to": self.payee, "amount": "1"} for at in range(count)]
+
     def assert_received(self, amount: int) -> None:
         self.assertEqual(self.bankctl("balance", self.payee)["balance"], str(amount))
-
-    def assert_at_some_scale(self, succeeds: Callable[[float], bool], timeouts_s: Iterable[float] = (1, 3, 9)) -> None:
-        """A busy machine needs a longer timeout. The fault grows with the timeout, so that does not hide it."""
-        self.assertTrue(any(succeeds(timeout_s) for timeout_s in timeouts_s))
 
     def call(self, *command: object) -> Any:
         self.send(*command)

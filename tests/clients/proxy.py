@@ -82,8 +82,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if is_write and proxy.writes_to_swallow:
             proxy.writes_to_swallow -= 1
-            # The Java client knows when it has sent only the headers, which execute nothing.
-            proxy.statuses += [0] if body else []
             proxy.closed.wait()
             return
         with closing(http.client.HTTPConnection(proxy.gateway, timeout=120)) as gateway:

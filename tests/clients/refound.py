@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from harness import PROGRAMS, DevCluster, Harness, wait_for
+from harness import PROGRAMS, DevCluster, Harness
 from proxy import Proxy
 
 # Whether a proxy strips the cluster header, and whether it blocks reads.
@@ -70,10 +70,11 @@ class Refound(Harness):
     def test_url_that_comes_to_lead_to_another_ledger_gets_nothing(self) -> None:
         old, new = self.two_ledgers()
         front = self.proxy(new.url)
-        self.call("connect", [front.url], new.token, 1)
-        wait_for("the payment", lambda: isinstance(self.pay("a"), bool))
+        self.call("connect", [front.url], new.token, 4)
+        self.assertIs(self.pay("a"), False)
         front.gateway = old.url.removeprefix("http://")
-        wait_for("the rejection", lambda: self.pay("a")["error"] == "NotExecuted" and 503 in front.statuses)
+        self.assertEqual(self.pay("a")["error"], "NotExecuted")
+        self.assertIn(503, front.statuses)
         self.call("subscribe", self.payee, 0)
         self.assertEqual(self.call("next_event")["error"], "NotExecuted")
         self.assertEqual(self.balance(old), "0")

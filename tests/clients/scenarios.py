@@ -2,22 +2,23 @@
 
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from answers import Answers
 from checkout import Checkout
 from connections import Connections, IdleConnections
 from failover import Failover
-from harness import HERE, Harness, wait_for
+from harness import HERE, Harness, shared_cluster, wait_for
 from refound import Refound
 from silence import Silence
 
 
-class TypeScript(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
+class TypeScript(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     # The copy beside the installed package.
     command = ["node", "driver.mjs"]
 
 
-class Workerd(Answers, Failover, Silence, Refound, unittest.TestCase):
+class Workerd(Answers, Failover, Refound, unittest.TestCase):
     command = ["node", "workerd.mjs", "fetch"]
 
 
@@ -25,23 +26,23 @@ class WorkerdImitatingNode(Harness, unittest.TestCase):
     command = ["node", "workerd.mjs", "node"]
 
     test_lost_reply = Answers.test_lost_reply_pays_once
-    test_no_response = Answers.test_request_without_a_response_is_unknown
+    test_no_response = Silence.test_request_without_a_response_is_unknown
 
 
-class Bank(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
+class Bank(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "Bank"]
 
 
-class AsyncBank(Answers, Failover, Silence, Refound, Connections, unittest.TestCase):
+class AsyncBank(Answers, Failover, Refound, Connections, unittest.TestCase):
     command = [sys.executable, HERE / "driver.py", "AsyncBank"]
 
 
-class Go(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
+class Go(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     command = ["go/driver"]
     is_typed = True
 
 
-class Java(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.TestCase):
+class Java(Answers, Failover, Refound, Checkout, Connections, unittest.TestCase):
     command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "--add-opens=java.base/java.net=ALL-UNNAMED",
                "-cp", "java/classes:java/lib/*", "Driver"]
     is_typed = True
@@ -69,6 +70,22 @@ class Java(Answers, Failover, Silence, Refound, Checkout, Connections, unittest.
 
 class Gateway(IdleConnections, unittest.TestCase):
     command = ["true"]
+
+
+class ConcurrentSuite(unittest.TestSuite):
+    def run(self, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:
+        shared_cluster()
+        with ThreadPoolExecutor(12) as threads:
+            list(threads.map(lambda test: test.run(result), self))
+        return result
+
+
+def load_tests(loader: unittest.TestLoader, tests: unittest.TestSuite, _: object) -> unittest.TestSuite:
+    """Adds the scenarios of `Silence`. The clients take turns, so that few JVMs start at once."""
+    cases = [type(f"{client.__name__}Silence", (Silence, unittest.TestCase), {"command": client.command})
+             for client in (TypeScript, Workerd, Bank, AsyncBank, Go, Java)]
+    in_turns = zip(*map(loader.loadTestsFromTestCase, cases))
+    return unittest.TestSuite([ConcurrentSuite(test for turn in in_turns for test in turn), tests])
 
 
 if __name__ == "__main__":

@@ -23,72 +23,60 @@ async function until(condition) {
   while (!condition()) await sleep(1);
 }
 
-/** A busy machine needs a longer timeout. The fault grows with the timeout, so that does not hide it. */
-async function assertAtSomeScale(succeeds) {
-  for (const timeoutMs of [1_000, 3_000, 9_000]) if (await succeeds(timeoutMs)) return;
-  assert.fail("it failed with every timeout");
-}
+// The longest timeout to which the client's limits are proportional. It leaves a busy machine over a second to spare.
+const timeout_ms = 12_000;
 
 test("a response ends the probe, which has the call's headers", async (t) => {
-  await assertAtSomeScale(async (timeout_ms) => {
-    let held;
-    let closed;
-    const slow = await serve(t, (response) => (held = response));
-    slow.probes.reply = (probe) => {
-      closed = once(probe, "close");
-      if (held) current(held);
-      held = undefined;
-    };
-    const { bank } = connect(t, slow, await serve(t, silent));
-    const result = await bank.request("x", { timeout_ms, headers: { traceparent: "00-7" } }).catch(() => {});
-    if (!result) return false;
-    const answeredAt = performance.now();
-    await closed;
-    assert.equal(slow.probes.seen[0].headers.traceparent, "00-7");
-    // The probe's own limit is a third of the timeout.
-    return performance.now() - answeredAt < timeout_ms / 6;
-  });
+  let held;
+  let closed;
+  const slow = await serve(t, (response) => (held = response));
+  slow.probes.reply = (probe) => {
+    closed = once(probe, "close");
+    if (held) current(held);
+    held = undefined;
+  };
+  const { bank } = connect(t, slow, await serve(t, silent));
+  await bank.request("x", { timeout_ms, headers: { traceparent: "00-7" } });
+  const answeredAt = performance.now();
+  await closed;
+  assert.equal(slow.probes.seen[0].headers.traceparent, "00-7");
+  // The probe's own limit is a third of the timeout.
+  assert.ok(performance.now() - answeredAt < timeout_ms / 6);
 });
 
 test("a probe does not queue behind the 256 calls in flight", async (t) => {
-  await assertAtSomeScale(async (timeoutMs) => {
-    const held = [];
-    let isReleased = false;
-    const slow = await serve(t, (response) => (isReleased ? current(response) : held.push(response)));
-    slow.probes.reply = (probe) => {
-      current(probe);
-      isReleased ||= held.length >= 256;
-      if (isReleased) held.splice(0).forEach(current);
-    };
-    const { bank } = connect(t, slow, await serve(t, silent));
-    await Promise.allSettled(Array.from({ length: 300 }, () => bank.request("x", { timeout_ms: 4 * timeoutMs })));
-    return slow.seen.length === 300;
-  });
+  const held = [];
+  let isReleased = false;
+  const slow = await serve(t, (response) => (isReleased ? current(response) : held.push(response)));
+  slow.probes.reply = (probe) => {
+    current(probe);
+    isReleased ||= held.length >= 256;
+    if (isReleased) held.splice(0).forEach(current);
+  };
+  const { bank } = connect(t, slow, await serve(t, silent));
+  await Promise.all(Array.from({ length: 300 }, () => bank.request("x", { timeout_ms: 4 * timeout_ms })));
+  assert.equal(slow.seen.length, 300);
 });
 
 test("a response that keeps arriving is not given up", async (t) => {
-  await assertAtSomeScale(async (timeout_ms) => {
-    const dripping = await serve(t, async (response) => {
-      for (let count = 0; count < 20; count++) {
-        response.write(" ");
-        await sleep(timeout_ms / 40);
-      }
-      response.end('{"id":"x"}');
-    });
-    dripping.probes.reply = silent;
-    const other = await serve(t, current);
-    const result = await connect(t, dripping, other).bank.request("x", { timeout_ms }).catch(() => {});
-    return result && other.seen.length === 0;
+  const dripping = await serve(t, async (response) => {
+    for (let count = 0; count < 20; count++) {
+      response.write(" ");
+      await sleep(timeout_ms / 40);
+    }
+    response.end('{"id":"x"}');
   });
+  dripping.probes.reply = silent;
+  const other = await serve(t, current);
+  await connect(t, dripping, other).bank.request("x", { timeout_ms });
+  assert.equal(other.seen.length, 0);
 });
 
 test("a response that arrives while the event loop is blocked is not given up", async (t) => {
-  await assertAtSomeScale(async (timeout_ms) => {
-    const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 0.91 * timeout_ms);
-    const { bank, seen } = await serve(t, (response) => current(response.on("finish", () => setImmediate(block))));
-    const result = await bank.request("x", { timeout_ms }).catch(() => {});
-    return result && seen.length === 1;
-  });
+  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 0.85 * timeout_ms);
+  const { bank, seen } = await serve(t, (response) => current(response.on("finish", () => setImmediate(block))));
+  await bank.request("x", { timeout_ms });
+  assert.equal(seen.length, 1);
 });
 
 test("an abort leaves a gateway only if no other call has heard from it", async (t) => {
