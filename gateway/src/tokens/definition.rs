@@ -70,7 +70,7 @@ fn check_spender(Token { name, ids, .. }: &Token) -> Result<(), Failure> {
     if ids.is_none() {
         return Err(Failure::Usage(format!(
             "the spend role needs --ids, or the token could take a request id that someone else will use; \
-             add --ids {name}:"
+             begin the client's request ids with a prefix of its own, and add --ids {name}:"
         )));
     }
     Ok(())

@@ -145,7 +145,8 @@ impl Builder<'_> {
             NewStep::Draw { from: Sources(from), to, amount, asset, memo } => {
                 let amount = amount.as_ref().filter(|amount| !matches!(amount, Amount::Lost(_)));
                 if amount.is_none() {
-                    let why = r#"a draw needs an amount; to move all available money, write "op": "sweep""#;
+                    let why = "a draw needs an amount; to move all available money, write \"op\": \"sweep\". If a client \
+                               library has sent this for a sweep, upgrade it";
                     self.note_doubt(usage_error("bad_amount", why));
                 }
                 self.draw(from, to, amount, asset.as_deref(), memo)?

@@ -47,8 +47,9 @@ fn offsets(view: &HostView) -> Option<Finding> {
     let (id, offset_ms) = others
         .filter_map(|member| Some((&member.id, member.clock_offset_ms?)))
         .max_by_key(|(_, offset_ms)| offset_ms.unsigned_abs())?;
-    let message = format!("the largest clock offset is {offset_ms:+} ms, to {id}");
-    let remedy = "check timedatectl status on both machines and enable NTP on the one that is off (runbook.md, Clocks)";
+    let message = format!("the largest clock offset is {offset_ms:+} ms, to {id}, including the network's delay");
+    let remedy = "check timedatectl status on both machines and enable NTP on the one that is off. If both are \
+                  synchronised, the link between them is slow (runbook.md, Clocks)";
     Some(match offset_ms.unsigned_abs() {
         OFFSET_MS_PROBLEM.. => Finding::problem(check, message, remedy),
         OFFSET_MS_WARNING.. => Finding::warning(check, message, remedy),
