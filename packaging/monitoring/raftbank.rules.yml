@@ -110,8 +110,8 @@ groups:
           runbook: docs/guide/alerts.md#raftbankdiskfull
 
       - alert: RaftbankMajorityAtRisk
-        # The leader can count on only a bare quorum of voters, as it can while a repair leaves two. Releases before 0.9.0
-        # report only which voters are reachable.
+        # The leader can count on only a bare quorum of voters, as it can while a repair leaves two. A node without its
+        # leader's report knows only which voters are reachable.
         expr: |
           max by (job) (
             sum by (job, instance, node) (

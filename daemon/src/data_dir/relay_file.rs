@@ -1,5 +1,5 @@
 //! The file `relays` in the data directory: a line of JSON, and a line with its CRC-32. It exists only once the node
-//! knows more than its configuration says. Releases up to 0.4.0 ignore it.
+//! knows more than its configuration says.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;

@@ -57,7 +57,6 @@ pub const REPLY_TOO_LONG: &str = "reply_too_long";
 pub const SAME_AUTHOR: &str = "same_author";
 pub const SILENT: &str = "silent";
 pub const TIMEOUT: &str = "timeout";
-pub const TOO_MANY_EFFECTS: &str = "too_many_effects";
 pub const UNKNOWN_ACCOUNT: &str = "unknown_account";
 pub const UNKNOWN_BLOCK: &str = "unknown_block";
 pub const UNKNOWN_KEY: &str = "unknown_key";

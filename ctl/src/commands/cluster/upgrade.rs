@@ -15,8 +15,8 @@ use crate::submit::random_id;
 /// `upgrade`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Upgrade relays, nodes, gateways and bankctl one at a time, then finalize. Until you finalize, new features are refused \
-and any node can be rolled back.
+Install the package on one machine after the other, within minutes, and then finalize. Until you finalize, new \
+features are refused and you can roll back.
 
 Examples:
   bankctl upgrade

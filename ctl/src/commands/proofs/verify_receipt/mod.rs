@@ -24,7 +24,7 @@ use crate::output::{Out, describe};
 /// `verify-receipt`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Works offline and detects the file type from its first line. Exits with code 0 if the proof is valid and 6 if it is not.
+Works offline and detects the file type from its first line. Only exit code 0 means that the proof is valid.
 A valid receipt can prove that a payment was refused: read its state.
 
 Examples:
