@@ -5,7 +5,7 @@
 
   <groupId>raftbank</groupId>
   <artifactId>raftbank</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <name>raftbank</name>
   <description>A client for raftbank's HTTP gateway, with idempotent retries and failover.</description>
   <licenses>
