@@ -7,6 +7,12 @@ use serde_json::{Value, json};
 /// Corrects the released response to a request of `answers.jsonl`. CSV has been parsed into rows.
 pub fn correct(fixture: &Path, request: &Value, released: &mut Value) {
     remove_warnings(released);
+    if request[0] == "find" && request[1] == "order" {
+        add_refund_of_order(released);
+    }
+    if request[0] == "upgrade" {
+        remove_old_clients(released);
+    }
     if fixture.parent().is_some_and(|release| release.ends_with("0.3.0")) {
         add_inherited_metadata(request, released);
     }
@@ -18,9 +24,28 @@ pub fn correct(fixture: &Path, request: &Value, released: &mut Value) {
     }
 }
 
-/// Applies the changelog's upgrade steps to the body of a recorded write that is refused as it stands. Its answer must
-/// stay the same, and so must the heights of all later ones.
-pub fn upgrade(body: &mut Value) {
+/// Applies the changelog's upgrade steps to a recorded request that is refused or means less as it stands. Its answer
+/// must stay the same, and so must the heights of all later ones.
+pub fn upgrade(case: &mut Value) {
+    if let Some(body) = case.get_mut("body") {
+        upgrade_body(body);
+    }
+    // A prefix now ends at a separator, unless it has a star.
+    let answer = if let Some(request) = case["http"].as_str().filter(|request| request.contains("?prefix=s&")) {
+        case["http"] = json!(request.replace("?prefix=s&", "?prefix=s*&"));
+        "/answer/body/prefix"
+    } else if case["bankctl"][1] == "s" {
+        case["bankctl"][1] = json!("s*");
+        "/answer/output/0/prefix"
+    } else {
+        return;
+    };
+    if let Some(prefix) = case.pointer_mut(answer) {
+        *prefix = json!("s*");
+    }
+}
+
+fn upgrade_body(body: &mut Value) {
     if body["amount"].is_number() {
         body["amount"] = json!(body["amount"].to_string());
     }
@@ -28,6 +53,22 @@ pub fn upgrade(body: &mut Value) {
         if step["op"] == "draw" && step.get("amount").is_none() {
             step["op"] = json!("sweep");
         }
+    }
+}
+
+/// Before 0.10.0, `find` did not match the id of the payment that a refund names.
+fn add_refund_of_order(released: &mut Value) {
+    let payments = released["output"][0]["payments"].as_array_mut().expect("a search has payments");
+    if payments.iter().all(|payment| payment["id"] != "refund-1") {
+        payments.push(json!({ "id": "refund-1", "from": "shop", "to": "alice", "amount": "30.00" }));
+    }
+}
+
+/// Since 0.10.0, no program of another release can be connected.
+fn remove_old_clients(released: &mut Value) {
+    let members = released.pointer_mut("/output/0/members").and_then(Value::as_array_mut);
+    for member in members.into_iter().flatten().filter_map(Value::as_object_mut) {
+        member.remove("old_clients");
     }
 }
 

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::backups;
 use super::cluster::{NODES, Restored, succeed};
 use super::fixtures::{
-    CLUSTERS, each_release, is_since_0_4, is_since_0_5, json_lines, newest_release, sampled_clusters, text,
+    CLUSTERS, directory, each_release, is_since_0_4, is_since_0_5, json_lines, sampled_clusters, text,
 };
 
 #[test]
@@ -42,7 +42,7 @@ fn released_cluster_without_assets_resumes() -> Result<()> {
 
 #[test]
 fn released_ledger_is_finalized_and_keeps_its_open_holds() -> Result<()> {
-    let mut cluster = Restored::unpack(&newest_release().join("raft"))?;
+    let mut cluster = Restored::unpack(&directory().join("0.9.0/raft"))?;
     cluster.start()?;
     let ctl = cluster.ctl("n2");
     ctl.json(&["deposit", "promo:ada", "1"])?;

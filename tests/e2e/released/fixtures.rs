@@ -21,7 +21,7 @@ pub fn sampled_clusters() -> impl Iterator<Item = &'static str> {
 
 /// Every release with recorded clusters, oldest first, and the data format of its `raft` cluster. Format 3 has a layout
 /// of its own, and is tested in `migration.rs`.
-const RELEASES: [(&str, u32); 8] = [
+const RELEASES: [(&str, u32); 9] = [
     ("0.2.0", 7),
     ("0.3.0", 9),
     ("0.4.0", 10),
@@ -30,6 +30,7 @@ const RELEASES: [(&str, u32); 8] = [
     ("0.7.0", 12),
     ("0.8.0", 12),
     ("0.9.0", 12),
+    ("0.10.0", 13),
 ];
 
 /// Runs a check on the last release of each data format, or with `RAFTBANK_LONG` on all releases.

@@ -18,5 +18,5 @@ mod responses;
 
 /// The program that the newest release documents for `raftbank-client` must still compile.
 #[expect(dead_code, reason = "compiling it is the test")]
-#[path = "../../releases/0.9.0/pay.rs"]
+#[path = "../../releases/0.10.0/pay.rs"]
 mod pay;

@@ -77,7 +77,8 @@ fn changed_events(cluster: &Restored, fixture: &Path) -> Result<Found> {
 /// The requests whose answers have changed.
 fn changed_answers(cluster: &Restored, fixture: &Path) -> Result<Found> {
     let mut found = Found::new();
-    for case in json_lines(&fixture.join("answers.jsonl"))? {
+    for mut case in json_lines(&fixture.join("answers.jsonl"))? {
+        upgrade(&mut case);
         let mut released = case["answer"].clone();
         let (request, today) = match case.get("bankctl") {
             Some(arguments) => (arguments, run_bankctl(cluster, arguments, &mut released)?),
@@ -134,8 +135,7 @@ fn rows(csv: &str) -> Result<Vec<Value>> {
 
 fn call_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
     let headers = case["id"].as_str().map(|id| format!("idempotency-key: {id}\r\n")).unwrap_or_default();
-    let mut body = case["body"].clone();
-    upgrade(&mut body);
+    let body = &case["body"];
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let mut response = cluster.ask(text(&case["http"])?, text(&case["token"])?, &headers, &body)?;
     // The journal tag that links a capture to its hold counts as a new field.
