@@ -17,7 +17,7 @@ pub struct RefundedTo {
     pub account: Account,
     /// Its asset.
     pub asset: Asset,
-    /// In minor units. The sum over several steps can exceed an [`Amount`].
+    /// In minor units. The sum over several steps can exceed an [`Amount`](raftbank_ledger::Amount).
     pub units: Balance,
 }
 
