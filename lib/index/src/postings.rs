@@ -221,11 +221,9 @@ impl View {
     ) -> Result<(), QueryError> {
         let through = Position::end_of(*heights.end());
         let mut mentions = Vec::new();
-        self.scan_accounts(keys::POSTINGS, accounts, heights.clone(), |at, row| {
-            // No row spans two days, so one that starts before the first block also ends before it.
-            if !heights.contains(&Position(keys::suffix(&row.0)).height()) {
-                return Ok(());
-            }
+        // No row spans two days, so one that starts before the first block also ends before it.
+        let positions = Position::new(*heights.start(), 0).0..=through.0;
+        self.scan_accounts(keys::POSTINGS, accounts, positions, heights, |at, row| {
             mentions.clear();
             decode(row, through, may_sum, |mention| mentions.push(mention))?;
             each(at, &mentions)

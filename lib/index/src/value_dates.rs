@@ -106,7 +106,7 @@ impl View {
     /// See [`raftbank_query::Source::date_corrections`].
     pub(crate) fn date_corrections(&self, accounts: &[&Account], day: Day) -> Result<Vec<Balance>, Error> {
         let mut sums = vec![0; accounts.len()];
-        self.scan_accounts(keys::CORRECTIONS, accounts, 0..=self.height(), |at, (_, row)| {
+        self.scan_accounts(keys::CORRECTIONS, accounts, 0..=u64::MAX, 0..=self.height(), |at, (_, row)| {
             corrections(row, |height, other, change| {
                 if height <= self.height() && other <= day.number() {
                     sums[at] += change;
@@ -163,26 +163,18 @@ impl View {
         may_sum: bool,
         each: EachAccount<'_>,
     ) -> Result<(), QueryError> {
-        let (split, head) = heights.into_inner();
+        let days = u64::from(*days.start())..=u64::from(*days.end());
         let mut mentions = Vec::new();
-        self.scan_accounts(keys::DATED, accounts, 0..=head, |at, (key, row)| {
+        self.scan_accounts(keys::DATED, accounts, days, heights.clone(), |at, (key, row)| {
             let (day, position) = day_and_position(key)?;
-            if !days.contains(&day.number()) {
-                return Ok(());
-            }
-            let is_on_one_side =
-                |last: Position| last.height() <= head && (position.height() < split) == (last.height() < split);
+            let is_inside = |position: Position| heights.contains(&position.height());
             mentions.clear();
             read_row(
                 row,
                 day,
                 position,
-                |last| may_sum && is_on_one_side(last),
-                |mention| {
-                    if mention.position.height() <= head {
-                        mentions.push(mention);
-                    }
-                },
+                |last| may_sum && is_inside(position) && is_inside(last),
+                |mention| mentions.extend(is_inside(mention.position).then_some(mention)),
             )?;
             each(at, &mentions)
         })

@@ -1,6 +1,6 @@
 //! A consistent view of the index, and scans across its segments and memtable.
 
-use std::ops::{Bound, RangeInclusive};
+use std::ops::{Bound, Range, RangeInclusive};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use lsm_tree::Slice;
@@ -45,6 +45,8 @@ pub(crate) enum Part<'a> {
 }
 
 pub(crate) type Rows<'a> = Box<dyn Iterator<Item = Result<Row, Error>> + 'a>;
+
+type KeyRange = Range<Vec<u8>>;
 
 /// The rows that a scan reads.
 pub(crate) struct Scan<'a> {
@@ -208,19 +210,20 @@ impl View {
         Ok(())
     }
 
-    /// Visits the rows of one kind about these accounts, which are sorted, with each account's index. It reads each part
-    /// in key order, and seeks only past the rows of other names.
+    /// Visits the rows of one kind about these accounts, which are sorted, with each account's index. `numbers` bounds
+    /// what follows the name in a key. It reads each part in key order, and seeks only past long runs of other rows.
     pub(crate) fn scan_accounts<E: From<Error>>(
         &self,
         kind: u8,
         accounts: &[&Account],
+        numbers: RangeInclusive<u64>,
         heights: RangeInclusive<u64>,
         mut each: impl FnMut(usize, &Row) -> Result<(), E>,
     ) -> Result<(), E> {
-        let prefixes: Vec<_> = accounts.iter().map(|account| keys::named(kind, account.as_str())).collect();
-        let prefixes: Vec<_> = prefixes.iter().map(Vec::as_slice).collect();
-        for part in self.parts_with(&prefixes, heights, false) {
-            self.scan_part(part, &prefixes, |at, row| each(at, row).map(|()| true))?;
+        let ranges: Vec<_> = accounts.iter().map(|account| key_range(kind, account, &numbers)).collect();
+        let ranges: Vec<_> = ranges.iter().collect();
+        for part in self.parts_with(&ranges, heights, false) {
+            self.scan_part(part, &ranges, |at, row| each(at, row).map(|()| true))?;
         }
         Ok(())
     }
@@ -233,57 +236,52 @@ impl View {
         suffix: u64,
         last: u64,
     ) -> Result<Vec<Option<Row>>, Error> {
-        let prefixes: Vec<_> = accounts.iter().map(|account| keys::named(kind, account.as_str())).collect();
+        let ranges: Vec<_> = accounts.iter().map(|account| key_range(kind, account, &(0..=suffix))).collect();
         let mut found = vec![None; accounts.len()];
         let mut read = vec![0; accounts.len()];
         let mut open: Vec<_> = (0..accounts.len()).collect();
-        let prefixes_of = |open: &[usize]| open.iter().map(|at| &prefixes[*at][..]).collect::<Vec<_>>();
-        for part in self.parts_with(&prefixes_of(&open), 0..=last, true) {
-            self.scan_part(part, &prefixes_of(&open), |position, row| {
+        let ranges_of = |open: &[usize]| open.iter().map(|at| &ranges[*at]).collect::<Vec<_>>();
+        for part in self.parts_with(&ranges_of(&open), 0..=last, true) {
+            self.scan_part(part, &ranges_of(&open), |position, row| {
                 let at = open[position];
-                if keys::suffix(&row.0) <= suffix {
-                    found[at] = Some(row.clone());
-                }
+                found[at] = Some(row.clone());
                 read[at] += 1;
                 Ok::<_, Error>(read[at] < ROWS_PER_SEEK)
             })?;
-            open.retain(|at| found[*at].is_none() && read[*at] < ROWS_PER_SEEK);
+            open.retain(|at| found[*at].is_none());
         }
         for at in (0..accounts.len()).filter(|at| read[*at] >= ROWS_PER_SEEK) {
-            found[at] = self.last_row(&prefixes[at], suffix, last)?;
+            found[at] = self.last_row(&keys::named(kind, accounts[at].as_str()), suffix, last)?;
         }
         Ok(found)
     }
 
-    /// The parts that may have rows from the first of these prefixes to the last.
-    fn parts_with(&self, prefixes: &[&[u8]], heights: RangeInclusive<u64>, is_reverse: bool) -> Vec<Part<'_>> {
-        let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Vec::new() };
-        self.parts(&Scan { keys: *first..=&end_of(last)[..], heights, is_reverse })
+    /// The parts that may have rows from the first of these ranges to the last.
+    fn parts_with(&self, ranges: &[&KeyRange], heights: RangeInclusive<u64>, is_reverse: bool) -> Vec<Part<'_>> {
+        let (Some(first), Some(last)) = (ranges.first(), ranges.last()) else { return Vec::new() };
+        self.parts(&Scan { keys: &first.start[..]..=&last.end[..], heights, is_reverse })
     }
 
-    /// Visits a part's rows with these prefixes in key order. `each` returns false to skip the rest of a prefix.
+    /// Visits a part's rows in these ranges in key order. `each` returns false to skip the rest of a range.
     fn scan_part<E: From<Error>>(
         &self,
         part: Part<'_>,
-        prefixes: &[&[u8]],
+        ranges: &[&KeyRange],
         mut each: impl FnMut(usize, &Row) -> Result<bool, E>,
     ) -> Result<(), E> {
-        let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
-        let end = end_of(last);
-        let mut rows = self.rows_of(part, first, &end, false);
+        let (Some(first), Some(last)) = (ranges.first(), ranges.last()) else { return Ok(()) };
+        let mut rows = self.rows_of(part, &first.start, &last.end, false);
         let mut at = 0;
         let mut foreign = 0;
         while let Some(row) = rows.next().transpose()? {
-            if !row.0.starts_with(prefixes[at]) {
-                at += prefixes[at..].iter().take_while(|prefix| prefix[..] <= row.0[..]).count().saturating_sub(1);
-            }
-            let is_wanted = row.0.starts_with(prefixes[at]);
+            at += ranges[at..].iter().take_while(|range| range.end[..] < row.0[..]).count();
+            let is_wanted = ranges.get(at).is_some_and(|range| range.start[..] <= row.0[..]);
             foreign = if is_wanted { 0 } else { foreign + 1 };
             if foreign == ROWS_PER_SEEK || is_wanted && !each(at, &row)? {
-                at += 1;
+                at += usize::from(is_wanted);
                 foreign = 0;
-                let Some(next) = prefixes.get(at) else { break };
-                rows = self.rows_of(part, next, &end, false);
+                let Some(next) = ranges.get(at) else { break };
+                rows = self.rows_of(part, &next.start, &last.end, false);
             }
         }
         Ok(())
@@ -332,6 +330,12 @@ impl View {
 
 pub(crate) fn read(memtable: &RwLock<Memtable>) -> RwLockReadGuard<'_, Memtable> {
     memtable.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The keys of one kind about an account in which one of `numbers` follows the name.
+fn key_range(kind: u8, account: &Account, numbers: &RangeInclusive<u64>) -> KeyRange {
+    let prefix = keys::named(kind, account.as_str());
+    keys::with(&prefix, *numbers.start())..end_of(&keys::with(&prefix, *numbers.end()))
 }
 
 /// A key after all that have this prefix.

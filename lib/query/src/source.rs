@@ -123,8 +123,7 @@ pub trait Source {
         each: EachAccount<'_>,
     ) -> Result<(), Error>;
 
-    /// Likewise their [`Source::dated_mentions`] with these value dates, up to the last of `heights`. A sum has only
-    /// requests before the first of `heights`, or none of those.
+    /// Likewise their [`Source::dated_mentions`] with these value dates, in these blocks.
     fn dated_mentions_of_all(
         &self,
         accounts: &[&Account],

@@ -5,8 +5,7 @@ mod lists;
 use raftbank_ledger::{Account, AccountState, Balance, Day};
 
 pub use self::lists::{account_at, accounts_at, page_at, totals_at};
-use crate::source::visit;
-use crate::span::Bounds;
+use crate::span::{Bounds, blocks_before};
 use crate::{Error, Position, Source};
 
 /// An account after the first `blocks` blocks.
@@ -34,22 +33,31 @@ pub fn balance_before(source: &impl Source, account: &Account, position: Positio
 
 /// [`Source::date_corrections`] as of block `head`. The index sums corrections per segment and cannot leave out the
 /// later blocks, so their share is subtracted.
-fn date_correction(source: &impl Source, account: &Account, day: Day, head: u64) -> Result<Balance, Error> {
-    let mut correction = source.date_corrections(&[account], day)?[0];
-    let later = Position::new(head + 1, 0)..=Position::end_of(source.head());
-    visit(source.mentions(account, later, false)?, |mention| {
-        let value_date = mention.date.unwrap_or(mention.day);
-        correction -= mention.change * (Balance::from(value_date <= day) - Balance::from(mention.day <= day));
-        Ok(true)
-    })?;
-    Ok(correction)
+fn date_corrections(source: &impl Source, accounts: &[&Account], day: Day, head: u64) -> Result<Vec<Balance>, Error> {
+    let mut corrections = source.date_corrections(accounts, day)?;
+    if head < source.head() {
+        let next_day = blocks_before(source, source.head(), day.number() + 1)?;
+        source.dated_mentions_of_all(accounts, 0..=u32::MAX, head + 1..=source.head(), false, &mut |at, later| {
+            for mention in later {
+                let is_booked = mention.position.height() < next_day;
+                corrections[at] -= mention.change * (Balance::from(mention.day <= day) - Balance::from(is_booked));
+            }
+            Ok(())
+        })?;
+    }
+    Ok(corrections)
 }
 
-/// The balance before a span.
-pub fn opening_balance(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Balance, Error> {
-    let booked = balance_before(source, account, Position::new(bounds.start.min(bounds.end), 0))?;
-    let day_before = bounds.days.and_then(|(first, _)| first?.previous());
-    Ok(booked + day_before.map_or(Ok(0), |day| date_correction(source, account, day, bounds.head))?)
+/// The balances of these sorted accounts before a span.
+pub fn opening_balances(source: &impl Source, accounts: &[&Account], bounds: Bounds) -> Result<Vec<Balance>, Error> {
+    let mut balances = match bounds.days.and_then(|(first, _)| first?.previous()) {
+        Some(day_before) => date_corrections(source, accounts, day_before, bounds.head)?,
+        None => vec![0; accounts.len()],
+    };
+    for (balance, booked) in balances.iter_mut().zip(all_booked(source, accounts, bounds.start.min(bounds.end))?) {
+        *balance += booked.map_or(0, |state| state.balance);
+    }
+    Ok(balances)
 }
 
 /// An account's balances at both ends of a span.
@@ -73,11 +81,11 @@ impl SpanBalances {
         let closing = match bounds.days {
             Some((_, Some(last))) => {
                 balance_before(source, account, Position::new(bounds.end, 0))?
-                    + date_correction(source, account, last, bounds.head)?
+                    + date_corrections(source, &[account], last, bounds.head)?[0]
             }
             _ => current,
         };
-        let opening = opening_balance(source, account, bounds)?;
+        let opening = opening_balances(source, &[account], bounds)?[0];
         Ok(Self { from: heights.start, to: heights.end - 1, opening, closing, later: current - closing, state })
     }
 }

@@ -6,7 +6,7 @@ use raftbank_ledger::Account;
 use super::Page;
 use super::budget::{Budget, SEEK_COST};
 use super::walk::{Candidates, SortKey, Walk};
-use crate::balances::{booked, opening_balance};
+use crate::balances::{booked, opening_balances};
 use crate::span::Bounds;
 use crate::wire::asset_row;
 use crate::{Error, Sink, Source};
@@ -19,14 +19,13 @@ pub fn page(source: &impl Source, bounds: Bounds, after: Option<&Account>, sink:
     let mut budget = Budget::new(PAGE_ROWS_MAX, sink);
     let mut rows = Vec::new();
     let mut last = names.get(NAMES_PER_PAGE - 1);
-    for account in &names {
+    for (account, opening) in names.iter().zip(opening_balances(source, &Vec::from_iter(&names), bounds)?) {
         let mut first_payment = None;
         let walk = Walk { source, candidates: Candidates::Account(account), bounds, by_date: true };
         walk.run(SortKey::default(), |key, mention| {
             first_payment = mention.filter(|mention| mention.movements > 0).map(|_| key.day);
             budget.spend(1).map(|()| first_payment.is_none())
         })?;
-        let opening = opening_balance(source, account, bounds)?;
         if (first_payment.is_some() || opening != 0)
             && let Some(state) = booked(source, account, bounds.head + 1)?
         {

@@ -7,8 +7,6 @@ mod counterparts;
 mod exclusion;
 mod groups;
 
-use std::ops::RangeInclusive;
-
 use raftbank_api::{
     ACCOUNT_ROWS_MAX, ApiError, FailKind, NodeReply, Patterns, TURNOVER_ROWS_MAX, TurnoverGroup, TurnoverQuery,
     TurnoverReply, TurnoverSums, When,
@@ -18,11 +16,11 @@ use raftbank_ledger::{Account, Asset, Balance, Day};
 use self::counterparts::Counterparts;
 use self::exclusion::Exclusion;
 use self::groups::{Flow, Groups};
-use crate::balances::all_booked;
+use crate::balances::opening_balances;
 use crate::sink::check_connected;
 use crate::span::{Bounds, Span};
 use crate::wire::asset_row;
-use crate::{Directory, Error, Mention, Position, ReportPrefix, Sink, Source};
+use crate::{Directory, Error, Mention, ReportPrefix, Sink, Source};
 
 /// The fewest accounts of a batch. Each batch costs a seek in every segment.
 const BATCH_ACCOUNTS_MIN: usize = 128;
@@ -121,30 +119,15 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
 
     fn by_account(&self) -> Result<Vec<TurnoverSums>, Error> {
         let after = self.query.after.as_ref().map_or("", |(account, _)| account);
-        let start = Position::new(self.bounds.start, 0);
-        let first_day = self.query.from.unwrap_or(0);
         let mut rows = Vec::new();
         self.for_each_batch(after, self.rows_max.max(BATCH_ACCOUNTS_MIN), |batch| {
             let mut flows = vec![Flow::default(); batch.accounts.len()];
-            // What value dates move across the start of the span.
-            let mut corrections = vec![0; batch.accounts.len()];
-            let reduced = |at: usize, mention: &Mention| self.excluded.reduce(self.source, batch.accounts[at], mention);
-            self.booked(batch, self.excluded.allows_sums(), |at, mention| {
-                flows[at].add(&reduced(at, mention)?);
+            self.payments(batch, self.excluded.allows_sums(), |at, mention| {
+                flows[at].add(&self.excluded.reduce(self.source, batch.accounts[at], mention)?);
                 Ok(())
             })?;
-            self.dated(batch, 0..=u32::MAX, self.excluded.allows_sums(), |at, mention| {
-                let is_dated_before = mention.day.number() < first_day;
-                let is_booked_before = mention.position < start;
-                corrections[at] += mention.change * (Balance::from(is_dated_before) - Balance::from(is_booked_before));
-                if self.bounds.admits(mention.date) {
-                    flows[at].add(&reduced(at, mention)?);
-                }
-                Ok(())
-            })?;
-            let booked = all_booked(self.source, &batch.accounts, self.bounds.start)?;
-            for (at, account) in batch.accounts.iter().enumerate() {
-                let opening = booked[at].map_or(0, |state| state.balance) + corrections[at];
+            let openings = opening_balances(self.source, &batch.accounts, self.bounds)?;
+            for (at, (account, opening)) in batch.accounts.iter().zip(openings).enumerate() {
                 if opening != 0 || flows[at] != Flow::default() {
                     rows.push(row(account.to_string(), batch.assets[at], Some(opening), flows[at]));
                 }
@@ -231,45 +214,19 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
         may_sum: bool,
         mut each: impl FnMut(usize, &Mention) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut each = |at, mention: &Mention| if mention.movements > 0 { each(at, mention) } else { Ok(()) };
-        self.booked(batch, may_sum, &mut each)?;
-        self.dated(batch, self.query.from.unwrap_or(0)..=self.query.to, may_sum, &mut each)
-    }
-
-    /// Visits the requests that were booked in the span and count on that day.
-    fn booked(
-        &self,
-        batch: &Batch<'_>,
-        may_sum: bool,
-        mut each: impl FnMut(usize, &Mention) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let Bounds { start, end, .. } = self.bounds;
-        if start >= end {
-            return Ok(());
+        let mut visit = |at, mentions: &[Mention], are_dated: bool| {
+            for mention in mentions.iter().filter(|each| each.movements > 0 && each.date.is_some() == are_dated) {
+                each(at, mention)?;
+            }
+            check_connected(self.sink)
+        };
+        let Bounds { start, end, head, .. } = self.bounds;
+        if start < end {
+            let booked = start..=end - 1;
+            self.source.mentions_of_all(&batch.accounts, booked, may_sum, &mut |at, all| visit(at, all, false))?;
         }
-        self.source.mentions_of_all(&batch.accounts, start..=end - 1, may_sum, &mut |at, mentions| {
-            for mention in mentions.iter().filter(|mention| mention.date.is_none()) {
-                each(at, mention)?;
-            }
-            check_connected(self.sink)
-        })
-    }
-
-    /// Visits the requests with these value dates that were booked on another day.
-    fn dated(
-        &self,
-        batch: &Batch<'_>,
-        days: RangeInclusive<u32>,
-        may_sum: bool,
-        mut each: impl FnMut(usize, &Mention) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let heights = self.bounds.start..=self.bounds.head;
-        self.source.dated_mentions_of_all(&batch.accounts, days, heights, may_sum, &mut |at, mentions| {
-            for mention in mentions {
-                each(at, mention)?;
-            }
-            check_connected(self.sink)
-        })
+        let days = self.query.from.unwrap_or(0)..=self.query.to;
+        self.source.dated_mentions_of_all(&batch.accounts, days, 0..=head, may_sum, &mut |at, all| visit(at, all, true))
     }
 }
 
