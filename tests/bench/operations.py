@@ -1,6 +1,6 @@
 """What `scaling` times. `team:` has ten accounts with ten payments each at any size, and `<new>` is a fresh name.
 
-`SUBMIT` opens a page of the web UI and sends its form.
+`SUBMIT` opens a page of the web UI and sends its form. `AS` names the accounts of the token that sends a request.
 """
 
 MONTH = "from=<first>&to=<last>"
@@ -52,6 +52,13 @@ GET /v1/keys
 GET /v1/consistency?old=2
 GET /v1/checkpoint
 GET /v1/status
+AS team:0 GET /v1/accounts
+AS team:0 GET /v1/holds
+AS team:0 GET /v1/search?limit=20
+AS team:0 GET /payments
+AS team:* GET /v1/accounts
+AS team:* GET /v1/holds
+AS team:* GET /payments
 GET /
 GET /payments
 GET /payments?{MONTH}

@@ -134,7 +134,10 @@ impl Source for Counting {
         may_sum: bool,
         each: EachAccount<'_>,
     ) -> Result<(), Error> {
-        self.count().dated_mentions_of_all(accounts, days, heights, may_sum, each)
+        self.count().dated_mentions_of_all(accounts, days, heights, may_sum, &mut |at, mentions| {
+            self.1.set(self.1.get() + mentions.len() as u64);
+            each(at, mentions)
+        })
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {

@@ -6,6 +6,7 @@ use raftbank_api::{NodeReply, Patterns, TurnoverGroup, TurnoverQuery, When};
 use raftbank_ledger::{AccountState, Balance, Day, Operation};
 
 use super::chain::{IndexedChain, TestSink, genesis};
+use super::counts::Counting;
 use super::model::Model;
 use super::random::Random;
 use super::{DAY, NOON, account, cases, credit, money, open, request};
@@ -113,6 +114,33 @@ fn digests_of_a_busy_account_are_split_at_the_span_and_the_height() {
     }
     let queries = cases(21, 60);
     assert!(compare(&chain, &mut random, &["alice"], queries) > queries as usize / 3);
+}
+
+#[test]
+fn turnover_reads_only_the_backdated_payments_of_its_span() {
+    let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 500, merge_segments: 2 });
+    let start = NOON + 300 * DAY;
+    let days_ago = |days: u64| Day::of(start - days * DAY);
+    let names = ["alice", "bob", "carol"];
+    chain.push(start, names[1..].iter().map(|name| request(name, open(name))).collect());
+    for name in names {
+        let pay = |days| request(&format!("{name}-{days}"), credit(name, 1)).dated(Some(days_ago(days))).unwrap();
+        chain.push(start, (1..=300).map(pay).collect());
+    }
+    let query = TurnoverQuery {
+        patterns: names.map(String::from).into(),
+        from: Some(days_ago(110).number()),
+        to: days_ago(101).number(),
+        limit: 10,
+        ..TurnoverQuery::default()
+    };
+    let snapshot = chain.state().account_snapshot();
+    let known = raftbank_query::NameOrder::default().of(&snapshot);
+    let source = Counting(chain.view(), 0.into());
+    let reply = raftbank_query::turnover(&source, &known, &query, &TestSink::new(usize::MAX)).unwrap();
+    let NodeReply::Turnover(page) = reply else { panic!("{reply:?}") };
+    assert_eq!(Vec::from_iter(page.rows.iter().map(|row| (row.opening, row.money_in))), [(Some(190), 10); 3]);
+    assert!(source.1.get() < 60, "{} reads for 30 payments", source.1.get());
 }
 
 #[test]
