@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
-use raftbank_client::api::codes;
+use raftbank_client::api::{AccountQuery, HELD_ACCOUNTS_MAX};
 use raftbank_client::bodies::{
     HoldBody, HoldsBody, NewMetadata, NewStep, Sources, null_as_default, optional_amount, pairs,
 };
 use raftbank_client::ledger::{HoldList, Pending, RequestId};
-use raftbank_client::{Form, Held, account, request_id};
+use raftbank_client::{Form, Held, NodeClient, account, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -185,15 +185,15 @@ pub async fn open_holds(
     let client = caller.client();
     let rights = &caller.token.rights;
     let client = client.catch_up().await?;
+    let accounts = match list {
+        Some(HoldList::Of(account)) => vec![account.to_string()],
+        None if !rights.sees_all() => few_accounts(&client, rights.patterns()).await?,
+        _ => Vec::new(),
+    };
     loop {
         let page = match list {
             Some(HoldList::AwaitingApproval) => client.awaiting_approval(after).await,
-            Some(HoldList::Of(account)) => client.held(Some(account.to_string()), after).await,
-            // The holds of one account are indexed. A token may name an account that is not open yet.
-            None => match client.held(rights.only_account().map(str::to_owned), after.clone()).await {
-                Err(error) if error.code == codes::UNKNOWN_ACCOUNT => client.held(None, after).await,
-                page => page,
-            },
+            _ => client.held_among(accounts.clone(), after).await,
         };
         let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
         // A hold on several accounts has ended for those whose parts are captured.
@@ -208,6 +208,13 @@ pub async fn open_holds(
         }
         after = page.next;
     }
+}
+
+/// The accounts that match these patterns, or none if they are too many to look up their holds one by one.
+async fn few_accounts(client: &NodeClient, patterns: Vec<String>) -> Result<Vec<String>, Problem> {
+    let page =
+        client.account_page(AccountQuery { patterns, limit: HELD_ACCOUNTS_MAX as u32, ..Default::default() }).await?;
+    Ok(if page.more == 0 { page.rows.iter().map(|(account, _)| account.to_string()).collect() } else { Vec::new() })
 }
 
 /// Post a hold.

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum number of rows in a response, and of ids in a request.
 pub const HELD_ROWS_MAX: usize = 1_000;
+/// Maximum number of accounts whose holds one request lists.
+pub const HELD_ACCOUNTS_MAX: usize = 256;
 
 /// A page of at most [`HELD_ROWS_MAX`] holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

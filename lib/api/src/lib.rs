@@ -54,7 +54,7 @@ pub use diagnosis::{
 };
 pub use execute::{ExecutedReply, FactsQuery, FactsReply};
 pub use finding::{Finding, Level, STALLED_OR_CUT_OFF};
-pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow, IdRow, IdsReply};
+pub use held::{HELD_ACCOUNTS_MAX, HELD_ROWS_MAX, HeldReply, HeldRow, IdRow, IdsReply};
 pub use history::{BalanceAtReply, MovementRow, VerifiedReply, When};
 pub use lookup::{
     DetailsReply, EntriesReply, EntryRow, HistoryPageReply, HistoryQuery, HoldDetails, PaymentQuery, PaymentReply,

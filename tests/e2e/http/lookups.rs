@@ -141,13 +141,19 @@ async fn lookup_includes_what_is_committed_before_its_quorum_check() {
 }
 
 #[tokio::test]
-async fn token_of_one_account_lists_its_holds_without_naming_it() {
+async fn narrow_token_lists_its_holds_without_naming_its_accounts() {
     let api = Api::start(Plan::new(1)).await;
     for (id, from, to) in [("pays", "a0", "a1"), ("foreign", "a1", "a2"), ("receives", "a2", "a0")] {
         api.commit("/v1/holds", id, &hold(from, to, "5"));
     }
-    for (account, expected) in [("a0", json!(["pays", "receives"])), ("unopened", json!([]))] {
-        let token = api.add_token(&format!("{account} --role read --account {account}"));
+    let cases = [
+        ("a0", json!(["pays", "receives"])),
+        ("unopened", json!([])),
+        ("a1 --account unopened --account world", json!(["pays", "foreign"])),
+        ("a*", json!(["pays", "foreign", "receives"])),
+    ];
+    for (number, (accounts, expected)) in cases.into_iter().enumerate() {
+        let token = api.add_token(&format!("t{number} --role read --account {accounts}"));
         let page = api.get_as(&token, "/v1/holds").json;
         let ids: Vec<_> = page["pending"].as_array().unwrap().iter().map(|hold| &hold["id"]).collect();
         assert_eq!(json!(ids), expected);

@@ -145,14 +145,17 @@ fn assert_lists_of_holds(state: &State, seed: u64) {
     // A deadline that was left behind would show in no listing, and only take memory.
     assert_eq!(*holds, Pendings::of(holds.rows()), "seed {seed}");
     let named = holds.rows().into_values().flat_map(|hold| hold.accounts().cloned().map(HoldList::Of));
-    for list in named.chain([HoldList::AwaitingApproval]).collect::<BTreeSet<_>>() {
-        let members = holds.open().filter(|(_, hold)| match &list {
-            HoldList::Of(account) => hold.accounts().any(|own| own == account),
-            HoldList::AwaitingApproval => hold.not_by.is_some(),
+    let all = Vec::from_iter(named.chain([HoldList::AwaitingApproval]).collect::<BTreeSet<_>>());
+    for lists in all.chunks(1).chain(all.chunks(3)) {
+        let members = holds.open().filter(|(_, hold)| {
+            lists.iter().any(|list| match list {
+                HoldList::Of(account) => hold.accounts().any(|own| own == account),
+                HoldList::AwaitingApproval => hold.not_by.is_some(),
+            })
         });
         let deadlines: BTreeSet<_> = members.map(|(_, hold)| hold.expires_ms).collect();
         let expected = holds.open().filter(|(_, hold)| deadlines.contains(&hold.expires_ms));
-        assert!(holds.candidates(&list, None).eq(expected), "seed {seed}: {list:?}");
+        assert!(holds.candidates(lists, None).eq(expected), "seed {seed}: {lists:?}");
     }
 }
 

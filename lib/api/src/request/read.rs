@@ -82,8 +82,9 @@ pub enum StateQuery {
     OpenHolds {
         /// Only those that need a second person's approval.
         needs_approval: bool,
-        /// Only those from or to this account.
-        account: Option<String>,
+        /// Only those from or to one of these accounts, unless there are none. At most
+        /// [`HELD_ACCOUNTS_MAX`](crate::HELD_ACCOUNTS_MAX).
+        accounts: Vec<String>,
         /// Cursor: `next` of the previous response.
         after: Option<(u64, String)>,
     },

@@ -137,12 +137,18 @@ impl NodeClient {
 
     /// Lists the open holds. `after` is the cursor of the previous page.
     pub async fn held(&self, account: Option<String>, after: Option<(u64, String)>) -> Result<Held, ApiError> {
-        held(self.read(StateQuery::OpenHolds { account, needs_approval: false, after }).await?)
+        self.held_among(Vec::from_iter(account), after).await
+    }
+
+    /// [`NodeClient::held`] for up to [`HELD_ACCOUNTS_MAX`](raftbank_api::HELD_ACCOUNTS_MAX) accounts. Without any, it
+    /// lists all open holds.
+    pub async fn held_among(&self, accounts: Vec<String>, after: Option<(u64, String)>) -> Result<Held, ApiError> {
+        held(self.read(StateQuery::OpenHolds { accounts, needs_approval: false, after }).await?)
     }
 
     /// Lists the open holds that need a second person's approval, like [`NodeClient::held`].
     pub async fn awaiting_approval(&self, after: Option<(u64, String)>) -> Result<Held, ApiError> {
-        held(self.read(StateQuery::OpenHolds { account: None, needs_approval: true, after }).await?)
+        held(self.read(StateQuery::OpenHolds { accounts: Vec::new(), needs_approval: true, after }).await?)
     }
 
     /// Lists the holds that expired before they were captured or voided, in order of expiry, up to `until_ms`. `after`

@@ -1,10 +1,11 @@
-//! Finds the open holds of one account, or those that await approval, without a pass over all holds.
+//! Finds the open holds of an account, or those that await approval, without a pass over all holds.
 //!
 //! It keeps only their deadlines, under a hash of the account's name, because small entries are quicker to find.
 //! Readers filter the holds that have these deadlines, so two names with the same hash cost only time.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
 use super::holds::Pending;
 use crate::collections::index::KeyHasher;
@@ -42,13 +43,23 @@ impl HoldLists {
         }
     }
 
-    /// The deadlines of a list from a time on, in order.
-    pub fn deadlines(&self, list: &HoldList, from_ms: u64) -> impl Iterator<Item = u64> + use<'_> {
-        let list = match list {
+    /// The deadlines of these lists from a time on, in order and each once.
+    pub fn deadlines(&self, lists: &[HoldList], from_ms: u64) -> impl Iterator<Item = u64> + use<'_> {
+        let first = |list: u64, from_ms: u64| {
+            self.0.range((list, from_ms)..=(list, u64::MAX)).next().map(|((_, deadline), _)| (*deadline, list))
+        };
+        let lists = lists.iter().map(|list| match list {
             HoldList::Of(account) => list_of(account),
             HoldList::AwaitingApproval => AWAITING_APPROVAL,
-        };
-        self.0.range((list, from_ms)..=(list, u64::MAX)).map(|((_, deadline), _)| *deadline)
+        });
+        let mut heads: BTreeSet<_> = lists.filter_map(|list| first(list, from_ms)).collect();
+        let merged = iter::from_fn(move || {
+            let (deadline, list) = heads.pop_first()?;
+            heads.extend(deadline.checked_add(1).and_then(|next| first(list, next)));
+            Some(deadline)
+        });
+        let mut previous = None;
+        merged.filter(move |deadline| previous.replace(*deadline) != Some(*deadline))
     }
 }
 

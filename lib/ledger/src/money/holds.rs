@@ -263,14 +263,14 @@ impl Pendings {
         self.due.range((from, Bound::Unbounded)).filter_map(|(_, id)| self.rows.get_key_value(id))
     }
 
-    /// Like [`Pendings::open_after`], but only with the deadlines that some hold of the list has. The caller filters the
-    /// holds that share such a deadline.
+    /// Like [`Pendings::open_after`], but only with the deadlines that some hold of these lists has. The caller filters
+    /// the holds that share such a deadline.
     pub fn candidates<'a>(
         &'a self,
-        list: &HoldList,
+        lists: &[HoldList],
         after: Option<&'a (u64, RequestId)>,
     ) -> impl Iterator<Item = (&'a RequestId, &'a Pending)> + use<'a> {
-        self.lists.deadlines(list, after.map_or(0, |(ms, _)| *ms)).flat_map(move |deadline| {
+        self.lists.deadlines(lists, after.map_or(0, |(ms, _)| *ms)).flat_map(move |deadline| {
             // No hold has that id.
             let start = (deadline, RequestId::BEFORE_ALL);
             let from = after.filter(|after| **after > start).unwrap_or(&start);

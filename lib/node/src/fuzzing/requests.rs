@@ -172,7 +172,7 @@ fn state_query(program: &mut Program<'_>) -> StateQuery {
         },
         4 => StateQuery::OpenHolds {
             needs_approval: program.byte() % 4 == 1,
-            account: flag.then(|| account(program).to_string()),
+            accounts: (0..program.byte() % 3).map(|_| account(program).to_string()).collect(),
             after: (program.byte() % 2 == 1).then(|| (program.near(2_000), id(program).to_string())),
         },
         5 => {

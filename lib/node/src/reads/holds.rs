@@ -1,6 +1,8 @@
 //! Lists holds from the applied state.
 
-use raftbank_api::{FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
+use std::collections::BTreeSet;
+
+use raftbank_api::{FailKind, HELD_ACCOUNTS_MAX, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
 use raftbank_ledger::{Account, HoldList, Pending, RequestId};
 
 use crate::context::failed;
@@ -10,19 +12,23 @@ use crate::node::Node;
 const SCANNED_MAX: usize = 10_000;
 
 impl Node {
-    /// Lists the open holds after `after` in order of expiry, optionally only those of one payer or payee, or
+    /// Lists the open holds after `after` in order of expiry, optionally only those of some payers or payees, or
     /// those that need approval.
     pub(crate) fn list_holds(
         &self,
-        account: Option<&str>,
+        accounts: &[String],
         needs_approval: bool,
         after: Option<(u64, String)>,
     ) -> NodeReply {
-        let account = match account.map(Account::parse).transpose() {
-            Ok(account) => account,
+        if accounts.len() > HELD_ACCOUNTS_MAX {
+            let message = format!("{} accounts; at most {HELD_ACCOUNTS_MAX} at a time", accounts.len());
+            return failed(FailKind::Usage, "too_many", &message);
+        }
+        let accounts: BTreeSet<_> = match accounts.iter().map(|name| Account::parse(name)).collect() {
+            Ok(accounts) => accounts,
             Err(error) => return failed(FailKind::Usage, "bad_name", &error.to_string()),
         };
-        if let Some(account) = account.as_ref().filter(|account| self.chain.state().balance(account).is_none()) {
+        if let Some(account) = accounts.iter().find(|account| self.chain.state().balance(account).is_none()) {
             let message = format!("account {account} does not exist; open it first");
             return failed(FailKind::Refused, "unknown_account", &message);
         }
@@ -33,17 +39,18 @@ impl Node {
         let mut rows = Vec::new();
         let mut next = None;
         let holds = self.chain.state().pendings();
-        let list = account.clone().map(HoldList::Of).or(needs_approval.then_some(HoldList::AwaitingApproval));
-        let candidates: Box<dyn Iterator<Item = _>> = match &list {
-            Some(list) => Box::new(holds.candidates(list, after.as_ref())),
-            None => Box::new(holds.open_after(after.as_ref())),
+        let lists: Vec<_> = accounts.iter().cloned().map(HoldList::Of).collect();
+        let candidates: Box<dyn Iterator<Item = _>> = match &lists[..] {
+            [] if needs_approval => Box::new(holds.candidates(&[HoldList::AwaitingApproval], after.as_ref())),
+            [] => Box::new(holds.open_after(after.as_ref())),
+            lists => Box::new(holds.candidates(lists, after.as_ref())),
         };
         for (scanned, (id, hold)) in candidates.enumerate() {
             if rows.len() == HELD_ROWS_MAX || scanned == SCANNED_MAX {
                 return self.holds_page(rows, next);
             }
             next = Some((hold.expires_ms, id.as_str().to_owned()));
-            let is_party = account.as_ref().is_none_or(|account| hold.parties().any(|party| party == account));
+            let is_party = accounts.is_empty() || hold.parties().any(|party| accounts.contains(party));
             if is_party && (!needs_approval || hold.not_by.is_some()) {
                 rows.push(row(id, hold));
             }

@@ -101,8 +101,8 @@ impl Node {
                 None => failed(FailKind::Refused, "unknown_key", "no value is stored under this key"),
             },
             StateQuery::Keys { prefix, after } => self.keys(&prefix, after.as_deref()),
-            StateQuery::OpenHolds { account, needs_approval, after } => {
-                self.list_holds(account.as_deref(), needs_approval, after)
+            StateQuery::OpenHolds { accounts, needs_approval, after } => {
+                self.list_holds(&accounts, needs_approval, after)
             }
             StateQuery::ExpiredHolds { after, until_ms } => self.expired_holds(after, until_ms),
             StateQuery::Settings { after } => self.settings(after.as_deref()),

@@ -79,7 +79,7 @@ fn balances_and_listings_show_holds() {
     let open: Vec<_> = list(
         &mut cluster,
         NodeRequest::read(
-            StateQuery::OpenHolds { needs_approval: false, account: Some("bob".into()), after: None },
+            StateQuery::OpenHolds { needs_approval: false, accounts: vec!["bob".into()], after: None },
             Consistency::Local,
         ),
     );
@@ -92,7 +92,7 @@ fn balances_and_listings_show_holds() {
     let none: Vec<(String, String)> = list(
         &mut cluster,
         NodeRequest::read(
-            StateQuery::OpenHolds { needs_approval: false, account: None, after: None },
+            StateQuery::OpenHolds { needs_approval: false, accounts: Vec::new(), after: None },
             Consistency::Local,
         ),
     );
@@ -174,11 +174,14 @@ fn hold_listings_are_paginated() {
     }
     cluster.run_ms(2_000);
     let (sizes, open) = pages(&mut cluster, leader, |after| {
-        NodeRequest::read(StateQuery::OpenHolds { needs_approval: false, account: None, after }, Consistency::Local)
+        NodeRequest::read(
+            StateQuery::OpenHolds { needs_approval: false, accounts: Vec::new(), after },
+            Consistency::Local,
+        )
     });
     assert_eq!((sizes, open.len() as u64), (vec![1_000, 1], count));
     let of_bob = |after| {
-        let query = StateQuery::OpenHolds { needs_approval: false, account: Some("bob".into()), after };
+        let query = StateQuery::OpenHolds { needs_approval: false, accounts: vec!["bob".into()], after };
         NodeRequest::read(query, Consistency::Local)
     };
     assert_eq!(pages(&mut cluster, leader, of_bob), (vec![1_000, 1], open.clone()));
