@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::{ApiError, FailKind, HELD_ACCOUNTS_MAX};
 use raftbank_tests::cluster::Plan;
 use raftbank_tests::tap::Tap;
 use raftbank_tests::wait::eventually;
@@ -159,4 +159,19 @@ async fn narrow_token_lists_its_holds_without_naming_its_accounts() {
         assert_eq!(json!(ids), expected);
         assert_eq!(page["height"], api.get("/v1/holds").json["height"]);
     }
+}
+
+#[tokio::test]
+async fn token_of_very_many_accounts_lists_the_holds_of_its_last() {
+    let api = Api::start(Plan::new(1)).await;
+    let names = Vec::from_iter((0..=HELD_ACCOUNTS_MAX).map(|number| format!("b:{number:04}")));
+    for part in names.chunks(100) {
+        let steps = Vec::from_iter(part.iter().map(|name| json!({ "op": "open", "account": name })));
+        api.commit("/v1/transactions", &part[0], &json!({ "steps": steps }));
+    }
+    api.commit("/v1/holds", "foreign", &hold("a0", "a1", "5"));
+    api.commit("/v1/holds", "last", &hold("a0", &names[HELD_ACCOUNTS_MAX], "5"));
+    let token = api.add_token("many --role read --account b:*");
+    let page = api.get_as(&token, "/v1/holds").json;
+    assert_eq!(Vec::from_iter(page["pending"].as_array().unwrap().iter().map(|hold| &hold["id"])), ["last"]);
 }

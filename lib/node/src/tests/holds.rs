@@ -180,11 +180,15 @@ fn hold_listings_are_paginated() {
         )
     });
     assert_eq!((sizes, open.len() as u64), (vec![1_000, 1], count));
-    let of_bob = |after| {
-        let query = StateQuery::OpenHolds { needs_approval: false, accounts: vec!["bob".into()], after };
-        NodeRequest::read(query, Consistency::Local)
+    let of = |names: &[&str], after| {
+        let accounts = names.iter().map(ToString::to_string).collect();
+        NodeRequest::read(StateQuery::OpenHolds { needs_approval: false, accounts, after }, Consistency::Local)
     };
-    assert_eq!(pages(&mut cluster, leader, of_bob), (vec![1_000, 1], open.clone()));
+    for names in [&["bob"][..], &["alice", "bob", "world"]] {
+        assert_eq!(pages(&mut cluster, leader, |after| of(names, after)), (vec![1_000, 1], open.clone()));
+    }
+    let token = cluster.send(leader, of(&["bob"; raftbank_api::HELD_ACCOUNTS_MAX + 1], None));
+    assert_eq!(code(&cluster.replies[leader][&token]), "too_many");
     // After the expiry, every node lists the same holds.
     cluster.run_ms(60_000);
     assert!(is_committed(&cluster.execute(leader, "d", credit("alice", 1))));
