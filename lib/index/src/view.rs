@@ -15,7 +15,7 @@ use crate::{Error, keys};
 /// Rows that are copied out of the memtable at a time. Its lock is never held while a client is served.
 const ROWS_PER_LOCK: usize = 32;
 /// A seek reads a table's blocks anew, and so costs about as much as reading this many rows in sequence.
-const ROWS_PER_SEEK: usize = 32;
+const ROWS_PER_SEEK: usize = 16;
 
 /// The index up to one block. Later flushes and merges do not affect it.
 #[derive(Clone)]
