@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Query;
-use raftbank_client::api::{AccountQuery, HELD_ACCOUNTS_MAX};
+use raftbank_client::api::{AccountQuery, HELD_ACCOUNTS_MAX, HELD_ROWS_MAX};
 use raftbank_client::bodies::{
     HoldBody, HoldsBody, NewMetadata, NewStep, Sources, null_as_default, optional_amount, pairs,
 };
@@ -156,7 +156,7 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
             Some(cursor.ok_or_else(wrong)?)
         }
     };
-    let page = open_holds(&caller, of.clone().map(HoldList::Of).as_ref(), after).await?;
+    let page = open_holds(&caller, of.clone().map(HoldList::Of).as_ref(), after, HELD_ROWS_MAX).await?;
     let next = page.next.as_ref().map(|(ms, id)| format!("{ms}-{id}"));
     Ok(Json(HoldsPage { page: HoldsBody::new(&page, of.as_ref()), next }))
 }
@@ -173,7 +173,7 @@ async fn get_hold(caller: Caller, Segment(id): Segment) -> Result<Json<HoldBody>
     Ok(Json(HoldBody { metadata: pairs(&metadata), ..HoldBody::new(&id, &hold) }))
 }
 
-/// One page of the open holds that the caller may see, after a cursor.
+/// Up to `limit` open holds that the caller may see, after a cursor.
 ///
 /// # Errors
 /// The account does not exist, or no node responds.
@@ -181,6 +181,7 @@ pub async fn open_holds(
     caller: &Caller,
     list: Option<&HoldList>,
     mut after: Option<(u64, String)>,
+    limit: usize,
 ) -> Result<Held, Problem> {
     let client = caller.client();
     let rights = &caller.token.rights;
@@ -190,21 +191,22 @@ pub async fn open_holds(
         None if !rights.sees_all() => few_accounts(&client, rights.patterns()).await?,
         _ => Vec::new(),
     };
+    let mut rows = Vec::new();
     loop {
         let page = match list {
             Some(HoldList::AwaitingApproval) => client.awaiting_approval(after).await,
             _ => client.held_among(accounts.clone(), after).await,
         };
-        let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
+        let page = page.map_err(|error| Problem::from(error).of_lookup())?;
         // A hold on several accounts has ended for those whose parts are captured.
-        let still_open = |hold: &Pending| rights.visible_hold(hold).filter(Pending::is_open);
-        page.rows.retain_mut(|(_, hold)| still_open(hold).map(|visible| *hold = visible).is_some());
-        if !page.rows.is_empty() || page.next.is_none() {
-            // The cursor names the last visible hold, because the node's cursor could name a foreign one.
-            if page.next.is_some() {
-                page.next = page.rows.last().map(|(id, pending)| (pending.expires_ms, id.to_string()));
-            }
-            return Ok(page);
+        let still_open = |(id, hold)| Some((id, rights.visible_hold(&hold).filter(Pending::is_open)?));
+        rows.extend(page.rows.into_iter().filter_map(still_open));
+        // The node's pages and cursors also count foreign holds, so neither may show in this page.
+        let has_more = rows.len() > limit || rows.len() == limit && rights.sees_all() && page.next.is_some();
+        if has_more || page.next.is_none() {
+            rows.truncate(limit);
+            let next = rows.last().filter(|_| has_more).map(|(id, hold)| (hold.expires_ms, id.to_string()));
+            return Ok(Held { rows, next, ..page });
         }
         after = page.next;
     }

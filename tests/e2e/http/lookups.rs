@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use raftbank_api::{ApiError, FailKind, HELD_ACCOUNTS_MAX};
+use raftbank_api::{ApiError, FailKind, HELD_ACCOUNTS_MAX, HELD_ROWS_MAX};
 use raftbank_tests::cluster::Plan;
 use raftbank_tests::tap::Tap;
 use raftbank_tests::wait::eventually;
@@ -162,16 +162,27 @@ async fn narrow_token_lists_its_holds_without_naming_its_accounts() {
 }
 
 #[tokio::test]
-async fn token_of_very_many_accounts_lists_the_holds_of_its_last() {
+async fn foreign_holds_do_not_end_the_page_of_a_token_with_very_many_accounts() {
     let api = Api::start(Plan::new(1)).await;
     let names = Vec::from_iter((0..=HELD_ACCOUNTS_MAX).map(|number| format!("b:{number:04}")));
     for part in names.chunks(100) {
         let steps = Vec::from_iter(part.iter().map(|name| json!({ "op": "open", "account": name })));
         api.commit("/v1/transactions", &part[0], &json!({ "steps": steps }));
     }
-    api.commit("/v1/holds", "foreign", &hold("a0", "a1", "5"));
-    api.commit("/v1/holds", "last", &hold("a0", &names[HELD_ACCOUNTS_MAX], "5"));
+    let place = |id: String, to: &str| json!({ "op": "hold", "id": id, "from": "world", "to": to, "amount": "1", "expires_in_s": 3_600 });
+    for part in 0..=HELD_ROWS_MAX / 100 {
+        let mut steps = Vec::from_iter((0..100).map(|number| place(format!("foreign-{part}-{number}"), "a1")));
+        steps.push(place(format!("own-{part:02}"), &names[HELD_ACCOUNTS_MAX]));
+        api.commit("/v1/transactions", &format!("holds-{part}"), &json!({ "steps": steps }));
+    }
     let token = api.add_token("many --role read --account b:*");
     let page = api.get_as(&token, "/v1/holds").json;
-    assert_eq!(Vec::from_iter(page["pending"].as_array().unwrap().iter().map(|hold| &hold["id"])), ["last"]);
+    let ids = Vec::from_iter(page["pending"].as_array().unwrap().iter().map(|hold| &hold["id"]));
+    assert_eq!(json!(ids), json!(Vec::from_iter((0..=10).map(|part| format!("own-{part:02}")))));
+    assert_eq!(page["next"], json!(null));
+
+    let first = api.get("/v1/holds").json;
+    let second = api.get(&format!("/v1/holds?after={}", first["next"].as_str().unwrap())).json;
+    assert_eq!([&first, &second].map(|page| page["pending"].as_array().unwrap().len()), [1_000, 111]);
+    assert_eq!(second["next"], json!(null));
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use axum::Router;
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::account as name;
 use raftbank_client::ledger::{Account, HoldList, Pending, RequestId};
+use raftbank_client::{Held, account as name};
 use serde::Deserialize;
 
 use self::actions::{Capture, Void, buttons};
@@ -135,24 +135,8 @@ fn next_link(path: &str, account: &str, next: Option<(u64, String)>) -> Markup {
     } }
 }
 
-async fn listing(
-    visitor: &Visitor,
-    list: Option<HoldList>,
-    mut next: Option<(u64, String)>,
-) -> Result<Listing, Problem> {
-    let mut holds = Vec::new();
-    loop {
-        let reply = open_holds(&visitor.caller, list.as_ref(), next).await?;
-        holds.extend(reply.rows);
-        next = reply.next;
-        if next.is_none() || holds.len() > ROWS_MAX {
-            break;
-        }
-    }
-    if holds.len() > ROWS_MAX {
-        holds.truncate(ROWS_MAX);
-        next = holds.last().map(|(id, hold)| (hold.expires_ms, id.to_string()));
-    }
+async fn listing(visitor: &Visitor, list: Option<HoldList>, after: Option<(u64, String)>) -> Result<Listing, Problem> {
+    let Held { rows: holds, next, .. } = open_holds(&visitor.caller, list.as_ref(), after, ROWS_MAX).await?;
     let mut placed = visitor.caller.client().placed_holds(holds.iter().map(|(id, _)| id.clone()).collect()).await?;
     let with_memo = |(id, hold)| {
         let memo = placed.remove(&id).map(|placed| placed.memo).unwrap_or_default();
