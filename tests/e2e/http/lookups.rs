@@ -150,7 +150,7 @@ async fn narrow_token_lists_its_holds_without_naming_its_accounts() {
         ("a0", json!(["pays", "receives"])),
         ("unopened", json!([])),
         ("a1 --account unopened --account world", json!(["pays", "foreign"])),
-        ("a*", json!(["pays", "foreign", "receives"])),
+        ("a* --allow partial-prefixes", json!(["pays", "foreign", "receives"])),
     ];
     for (number, (accounts, expected)) in cases.into_iter().enumerate() {
         let token = api.add_token(&format!("t{number} --role read --account {accounts}"));
