@@ -164,21 +164,21 @@ async fn narrow_token_lists_its_holds_without_naming_its_accounts() {
 #[tokio::test]
 async fn foreign_holds_do_not_end_the_page_of_a_token_with_very_many_accounts() {
     let api = Api::start(Plan::new(1)).await;
-    let names = Vec::from_iter((0..=HELD_ACCOUNTS_MAX).map(|number| format!("b:{number:04}")));
+    let names: Vec<_> = (0..=HELD_ACCOUNTS_MAX).map(|number| format!("b:{number:04}")).collect();
     for part in names.chunks(100) {
-        let steps = Vec::from_iter(part.iter().map(|name| json!({ "op": "open", "account": name })));
+        let steps: Vec<_> = part.iter().map(|name| json!({ "op": "open", "account": name })).collect();
         api.commit("/v1/transactions", &part[0], &json!({ "steps": steps }));
     }
     let place = |id: String, to: &str| json!({ "op": "hold", "id": id, "from": "world", "to": to, "amount": "1", "expires_in_s": 3_600 });
     for part in 0..=HELD_ROWS_MAX / 100 {
-        let mut steps = Vec::from_iter((0..100).map(|number| place(format!("foreign-{part}-{number}"), "a1")));
+        let mut steps: Vec<_> = (0..100).map(|number| place(format!("foreign-{part}-{number}"), "a1")).collect();
         steps.push(place(format!("own-{part:02}"), &names[HELD_ACCOUNTS_MAX]));
         api.commit("/v1/transactions", &format!("holds-{part}"), &json!({ "steps": steps }));
     }
     let token = api.add_token("many --role read --account b:*");
     let page = api.get_as(&token, "/v1/holds").json;
-    let ids = Vec::from_iter(page["pending"].as_array().unwrap().iter().map(|hold| &hold["id"]));
-    assert_eq!(json!(ids), json!(Vec::from_iter((0..=10).map(|part| format!("own-{part:02}")))));
+    let ids: Vec<_> = page["pending"].as_array().unwrap().iter().map(|hold| hold["id"].as_str().unwrap()).collect();
+    assert_eq!(ids, (0..=10).map(|part| format!("own-{part:02}")).collect::<Vec<_>>());
     assert_eq!(page["next"], json!(null));
 
     let first = api.get("/v1/holds").json;

@@ -139,7 +139,7 @@ fn turnover_reads_only_the_backdated_payments_of_its_span() {
     let source = Counting(chain.view(), 0.into());
     let reply = raftbank_query::turnover(&source, &known, &query, &TestSink::new(usize::MAX)).unwrap();
     let NodeReply::Turnover(page) = reply else { panic!("{reply:?}") };
-    assert_eq!(Vec::from_iter(page.rows.iter().map(|row| (row.opening, row.money_in))), [(Some(190), 10); 3]);
+    assert_eq!(page.rows.iter().map(|row| (row.opening, row.money_in)).collect::<Vec<_>>(), [(Some(190), 10); 3]);
     assert!(source.1.get() < 60, "{} reads for 30 payments", source.1.get());
 }
 
