@@ -274,9 +274,11 @@ impl View {
         let mut at = 0;
         let mut foreign = 0;
         while let Some(row) = rows.next().transpose()? {
-            at += ranges[at..].iter().take_while(|range| range.end[..] < row.0[..]).count();
+            let passed = ranges[at..].iter().take_while(|range| range.end[..] < row.0[..]).count();
+            at += passed;
             let is_wanted = ranges.get(at).is_some_and(|range| range.start[..] <= row.0[..]);
-            foreign = if is_wanted { 0 } else { foreign + 1 };
+            // A seek skips only the rows before the next range, so those before earlier ranges are no reason for one.
+            foreign = if is_wanted || passed > 0 { 0 } else { foreign + 1 };
             if foreign == ROWS_PER_SEEK || is_wanted && !each(at, &row)? {
                 at += usize::from(is_wanted);
                 foreign = 0;

@@ -120,7 +120,7 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
     fn by_account(&self) -> Result<Vec<TurnoverSums>, Error> {
         let after = self.query.after.as_ref().map_or("", |(account, _)| account);
         let mut rows = Vec::new();
-        self.for_each_batch(after, self.rows_max.max(BATCH_ACCOUNTS_MIN), |batch| {
+        self.for_each_batch(after, self.rows_max, |batch| {
             let mut flows = vec![Flow::default(); batch.accounts.len()];
             self.payments(batch, self.excluded.allows_sums(), |at, mention| {
                 flows[at].add(&self.excluded.reduce(self.source, batch.accounts[at], mention)?);
@@ -132,10 +132,10 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
                     rows.push(row(account.to_string(), batch.assets[at], Some(opening), flows[at]));
                 }
                 if rows.len() == self.rows_max {
-                    return Ok(false);
+                    break;
                 }
             }
-            Ok(true)
+            Ok(self.rows_max - rows.len())
         })?;
         Ok(rows)
     }
@@ -152,7 +152,7 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
                 }
                 Ok(())
             })?;
-            Ok(true)
+            Ok(ACCOUNT_ROWS_MAX)
         })?;
         Ok(groups.into_rows().map(|(start, asset, flow)| row(period.key(start), asset, None, flow)).collect())
     }
@@ -163,7 +163,7 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
             let mut counterparts =
                 Counterparts::new(self.source, self.sink, &batch.accounts, &self.excluded, &mut groups);
             self.payments(batch, false, |at, mention| counterparts.push(mention.position, at))?;
-            counterparts.flush().map(|()| true)
+            counterparts.flush().map(|()| ACCOUNT_ROWS_MAX)
         })?;
         Ok(groups.into_rows().map(|(account, asset, flow)| row(account.to_string(), asset, None, flow)).collect())
     }
@@ -175,12 +175,13 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
         Ok(Groups::new(self.query.after.as_ref().map(read).transpose()?, self.rows_max))
     }
 
-    /// Calls `each` with the report's accounts after a name, until it returns false.
+    /// Calls `each` with the report's accounts after a name, at first with `wanted` of them. It returns how many more
+    /// it wants.
     fn for_each_batch(
         &self,
         after: &str,
-        size: usize,
-        mut each: impl FnMut(&Batch<'_>) -> Result<bool, Error>,
+        mut wanted: usize,
+        mut each: impl FnMut(&Batch<'_>) -> Result<usize, Error>,
     ) -> Result<(), Error> {
         let of_prefix = self.known.select(&self.prefix.patterns(), after);
         let of_patterns = self.known.select(&self.query.patterns, after);
@@ -193,18 +194,17 @@ impl<S: Source, K: Sink> Scan<'_, S, K> {
                 && !self.excluded.accounts.contains(*account)
         });
         let mut done = 0;
-        loop {
+        while wanted > 0 {
             let (accounts, assets): (Vec<_>, _) =
-                rows.by_ref().take(size).map(|(name, state)| (name, state.asset)).unzip();
+                rows.by_ref().take(wanted.max(BATCH_ACCOUNTS_MIN)).map(|(name, state)| (name, state.asset)).unzip();
             if accounts.is_empty() {
-                return Ok(());
+                break;
             }
             self.sink.send(&NodeReply::Progress { done, total });
             done += accounts.len() as u64;
-            if !each(&Batch { accounts, assets })? {
-                return Ok(());
-            }
+            wanted = each(&Batch { accounts, assets })?;
         }
+        Ok(())
     }
 
     /// Visits the requests that moved money on the span's days. [`Mention::day`] is their value date.
