@@ -13,6 +13,9 @@ use crate::{Error, Mention, Mentions, Position, Source};
 
 /// Rows of the metadata index that are read at a time.
 const METADATA_BATCH: usize = 256;
+/// A metadata pair with fewer requests has their value dates read from the entries, at one random read each. That saves
+/// passing over all dated requests of the ledger.
+const FEW_REQUESTS: usize = 100;
 
 /// A request's place in the order of a walk. The day is 0 in chain order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +41,7 @@ pub enum Candidates<'a> {
     Account(&'a Account),
     /// The same, with runs of them added up: see [`Source::summed_mentions`].
     AccountSums(&'a Account),
-    /// Those that may have a metadata pair, and in value-date order every dated request.
+    /// Those that may have a metadata pair. Unless they are few, value-date order adds every dated request.
     Metadata(&'a (String, String)),
     /// Every request.
     All,
@@ -131,12 +134,20 @@ impl<'a, S: Source> Walk<'a, S> {
         }
         let (first_day, last_day) = self.bounds.days.unwrap_or_default();
         let first = first.max(SortKey { day: first_day.map_or(0, Day::number), position: Position(0) });
+        let last_day = last_day.map_or(u32::MAX, Day::number);
         let (account, may_sum) = match self.candidates {
             Candidates::Account(account) => (Some(account), false),
             Candidates::AccountSums(account) => (Some(account), true),
-            Candidates::Metadata(_) | Candidates::All => (None, false),
+            Candidates::Metadata((key, value)) => {
+                let span = Position::new(heights.start, 0)..=Position::end_of(heights.end - 1);
+                let positions = self.source.first_with_metadata(key, value, span, FEW_REQUESTS)?;
+                if positions.len() < FEW_REQUESTS {
+                    return dated_among(self.source, &positions, first, last_day);
+                }
+                (None, false)
+            }
+            Candidates::All => (None, false),
         };
-        let last_day = last_day.map_or(u32::MAX, Day::number);
         let heights = heights.start..=heights.end - 1;
         self.source.dated_mentions(account, (first.day, first.position), last_day, heights, may_sum)
     }
@@ -144,6 +155,29 @@ impl<'a, S: Source> Walk<'a, S> {
 
 fn nothing<'a>() -> Mentions<'a> {
     Box::new(|_| Ok(false))
+}
+
+/// Those of these requests that [`Source::dated_mentions`] would list, and declined ones.
+fn dated_among<'a>(
+    source: &impl Source,
+    positions: &[Position],
+    first: SortKey,
+    last_day: u32,
+) -> Result<Mentions<'a>, Error> {
+    let mut dated = Vec::new();
+    for &position in positions {
+        let (time_ms, entry) = source.entry(position)?;
+        let Some(date) = entry.request.date.filter(|date| *date != Day::of(time_ms)) else { continue };
+        let key = SortKey { day: date.number(), position };
+        if key >= first && key.day <= last_day {
+            dated.push(Mention { date: Some(date), ..Mention::bare(position, date) });
+        }
+    }
+    dated.sort_by_key(|mention| (mention.day, mention.position));
+    Ok(Box::new(move |batch| {
+        batch.append(&mut dated);
+        Ok(!batch.is_empty())
+    }))
 }
 
 fn all_requests(source: &impl Source, span: RangeInclusive<Position>) -> Mentions<'_> {

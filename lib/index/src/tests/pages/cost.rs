@@ -71,6 +71,34 @@ fn page_of_a_busy_account_reads_only_its_own_chunks() {
 }
 
 #[test]
+fn payments_of_a_rare_pair_are_found_without_the_other_backdated_ones() {
+    let mut chain =
+        IndexedChain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests: 600, merge_segments: 2 });
+    let days_back = |index: u64| (index + 1) % 3;
+    let pairs = |index: u64| [("order", (index % 250).to_string()), ("shop", (index % 2).to_string())];
+    let payment = |index| {
+        let payment = dated(&format!("p{index}"), credit("alice", 1), NOON - days_back(index) * DAY);
+        payment.with_metadata(Metadata::new(pairs(index)).unwrap()).unwrap()
+    };
+    chain.push(NOON, (0..1_000).map(payment).collect());
+    let find = |source: &Counting, span, key: &str, limit| {
+        let page = PaymentsPage { metadata: vec![(key.to_owned(), "0".to_owned())], limit, ..PaymentsPage::default() };
+        reader(source, span).payments(page).into_iter().map(|payment| payment.id.to_string()).collect::<Vec<_>>()
+    };
+
+    let source = Counting(chain.view(), Cell::new(0));
+    assert_eq!(find(&source, (None, None), "order", PAGE_ROWS_MAX), ["p250", "p0", "p750", "p500"]);
+    assert!(source.1.get() < 40, "{} reads for four payments", source.1.get());
+    assert_eq!(find(&source, (None, None), "order", 1), ["p250", "p0", "p750", "p500"]);
+    assert_eq!(find(&source, days(NOON - DAY, NOON - DAY), "order", 1), ["p0", "p750"]);
+    assert_eq!(find(&source, days(NOON - 2 * DAY, NOON - 2 * DAY), "order", 1), ["p250"]);
+
+    let mut common: Vec<_> = (0..1_000).step_by(2).collect();
+    common.sort_by_key(|index| std::cmp::Reverse(days_back(*index)));
+    assert!(find(&source, (None, None), "shop", 70).into_iter().eq(common.iter().map(|index| format!("p{index}"))));
+}
+
+#[test]
 fn digests_give_the_figures_of_single_requests() {
     let mut chain = IndexedChain::with(&genesis(), Limits { flush_requests: 6_000, merge_segments: 2 });
     let mut random = Random::new(0);
