@@ -108,6 +108,9 @@ impl<'a> Model<'a> {
                         _ => {}
                     }
                 }
+                // In a refused transaction, an id that it tried to take means its own hold, not an earlier one.
+                let tried = request.transaction().filter(|_| !is_committed);
+                let ended = ended.filter(|id| !tried.is_some_and(|all| all.hold_ids().any(|own| own == id)));
                 let mut hold: Option<(Pending, String)> = ended.as_ref().and_then(|id| holds.get(id).cloned());
                 if let Some(((hold, _), id)) =
                     hold.as_mut().zip(ended.clone()).filter(|_| is_committed && request.transaction().is_none())

@@ -151,7 +151,14 @@ fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span)
         let own = model.returned_to(payer.unwrap_or(name), &posting.id, posting.leg);
         let (units, by) = match posting.pending.as_ref().map(|hold| state.pendings().get(hold).unwrap()) {
             None => (own, &total.by),
-            Some(hold) if hold.partial == 0 => (total.amount, &total.by),
+            // A capture from several sources has a posting for each.
+            Some(hold) if hold.partial == 0 => {
+                let lines = model.requests.iter().flat_map(|booked| booked.moved.lines());
+                let refunds =
+                    lines.filter(|line| line.moved && line.refunds.and(line.hold) == posting.pending.as_ref());
+                let to_payer = refunds.filter(|line| *line.to == *payer.unwrap_or(name));
+                (to_payer.map(|line| line.amount.amount.get()).sum(), &total.by)
+            }
             // One of several captures, which refunds by the hold's id may have reduced.
             Some(_) => {
                 let own_by = state.returned(&posting.id).map(|own| &own.by);
