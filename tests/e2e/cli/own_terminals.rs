@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use raftbank_client::NodeClient;
 use raftbank_tests::binaries::program;
+use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::ctl::Ctl;
 use raftbank_tests::process::{Process, signal_to};
 use raftbank_tests::terminal::Terminal;
@@ -160,17 +162,17 @@ fn node_shows_its_blocks_and_elections_and_pays_on_after_ctrl_s() {
     terminal.expect("block 4").unwrap();
 }
 
-#[test]
-fn unread_standard_error_costs_only_log_lines() {
+#[tokio::test]
+async fn unread_standard_error_costs_only_log_lines() {
     let cluster = Manual::new();
     let mut command = cluster.daemon("raftbankd", "n1");
     let mut node = Process::spawn(command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(Stdio::piped())).unwrap();
     cluster.pay();
     // Each read logs a line, so these fill both the pipe and the queue.
-    let reads = "balance bob\n".repeat(10_000);
-    fs::write(cluster.file("reads"), reads).unwrap();
-    let mut shell = cluster.ctl.command(&["shell"]).unwrap();
-    assert!(shell.stdin(fs::File::open(cluster.file("reads")).unwrap()).output().unwrap().status.success());
+    let client = NodeClient::new(cluster.file("n1.sock"), TIMEOUT);
+    for _ in 0..10_000 {
+        client.balance("bob", false).await.unwrap();
+    }
     cluster.ctl.json(&["transfer", "alice", "bob", "1"]).unwrap();
 
     node.signal(libc::SIGTERM).unwrap();

@@ -15,8 +15,8 @@ use crate::seeds::{assert_repeats, assert_seeds_hold};
 
 /// Events that a few hundred seeds may miss.
 const RARE: [&str; 2] = ["disks rolled back and refused", "flipped balances found (exit 6)"];
-/// The first seeds that refund a partial capture, revert a quorum and boot a clone. Searching for them takes minutes.
-const LIKELY_SEEDS: [u64; 3] = [30, 43, 122];
+/// Seeds that reach the rarest of the required events. Searching for them takes minutes.
+const LIKELY_SEEDS: [u64; 4] = [33, 23, 43, 122];
 
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {
