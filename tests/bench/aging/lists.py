@@ -82,8 +82,8 @@ def seed(cluster: Cluster) -> None:
 def first_pages(cluster: Cluster, runs: int) -> dict[str, dict[str, Callable[[], Json]]]:
     """The measurement of each filter, by who asks and how."""
 
-    def token(name: str, scope: str) -> str:
-        return cluster.httpd("token", "add", name, "--role", "read", "--account", scope).strip()
+    def token(name: str, scope: str, *options: str) -> str:
+        return cluster.httpd("token", "add", name, "--role", "read", "--account", scope, *options).strip()
 
     def measure(secret: str, path: str, expected: str) -> Json:
         seconds = []
@@ -100,7 +100,7 @@ def first_pages(cluster: Cluster, runs: int) -> dict[str, dict[str, Callable[[],
         "all accounts": (cluster.token, "/payments?"),
         "the busy account": (cluster.token, f"/payments?account={SUBJECT}&"),
         "token for the busy account": (token("one", SUBJECT), "/payments?"),
-        "token for 100 accounts": (token("some", f"{SUBJECT[:-2]}*"), "/payments?"),
+        "token for 100 accounts": (token("some", f"{SUBJECT[:-2]}*", "--allow", "partial-prefixes"), "/payments?"),
         "token for a prefix of all": (token("many", "bench:*"), "/payments?"),
         "whole CSV of the rare ones": (cluster.token, "/payments.csv?"),
     }
