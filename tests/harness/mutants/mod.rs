@@ -129,8 +129,9 @@ fn failing_seed(failure: &str) -> Option<u64> {
 
 /// The packages whose unit tests are built. It is always all of them: another selection would change the features of
 /// their dependencies, and so rebuild everything.
-const PACKAGES: [&str; 10] = [
+const PACKAGES: [&str; 11] = [
     "raftbank-channel",
+    "raftbank-client",
     "raftbank-consensus",
     "raftbank-index",
     "raftbank-ledger",

@@ -165,7 +165,10 @@ pub fn suites(mutant: Mutant) -> Vec<TestSuite> {
             vec![Named("node", "new_leader_applies_a_setting_before_it_checks_a_condition")]
         }
         Mutant::PromotedWithoutSignature => vec![Named("node", "learner_that_has_just_died_is_not_promoted")],
-        Mutant::VoterRecreatedFromCopy | Mutant::PromotesBeforeRemoval | Mutant::HungVoterCounts => vec![ClusterSim],
+        Mutant::VoterRecreatedFromCopy | Mutant::HungVoterCounts => vec![ClusterSim],
+        Mutant::PromotesBeforeRemoval => {
+            vec![Named("client", "quorum_never_depends_on_the_successor_of_a_dead_voter"), ClusterSim]
+        }
         Mutant::DisksNotProbed => vec![Named("node", "tests::member_health"), ClusterSim],
         Mutant::CopyTrusted => vec![Named("store", "bad_copy_is_refused_by_name")],
         Mutant::CopyNotSynced => vec![Named("store", "crash_at_any_step_of_an_adoption_leaves_all_or_nothing")],
