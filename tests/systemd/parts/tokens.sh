@@ -32,30 +32,30 @@ returns_refusing() {
   return 1
 }
 
-# theft_step N NAME: runs the Nth block of commands in the checklist on a host.
+# theft_step NAME PAGE TEXT: runs the guide's block of commands that contains TEXT on a host.
 theft_step() {
   local block
-  block=$(awk -v wanted="$1" '/^## / { inside = $0 == "## Stolen machine" }
-    inside && /^       [^ ]/ { if (!open) count++; open = 1; if (count == wanted) print substr($0, 8); next } { open = 0 }' \
-    "$REPO/docs/guide/runbook.md" | sed 's/ *#.*//; s/10\.0\.0\./10.77.0./g')
-  [ -n "$block" ] || return 1
-  as_root "$2" "$block" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }
+  block=$(guide_block "$2" "$3") || { echo "$2 has no commands with \"$3\""; return 1; }
+  as_root "$1" "$block" >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }
 }
 stolen_member_is_replaced() {
-  host near n4 ip address add 10.0.0.14/24 dev eth0 && theft_step 1 n1 && copy n1 n4 /root/n4.bundle &&
-    quietly as_root n1 'rm n4.bundle' && theft_step 2 n4 && until_true is_voter n1 n4
+  host near n4 ip address add 10.0.0.14/24 dev eth0 && theft_step n1 runbook.md 'cluster replace n2 n4' &&
+    copy n1 n4 /root/n4.bundle && quietly as_root n1 'rm n4.bundle' &&
+    theft_step n4 runbook.md 'cluster install n4.bundle' && until_true is_voter n1 n4
 }
 relay_secret_is_rotated() {
   local name
-  theft_step 3 n1 || return 1
+  theft_step n1 membership.md '--new-secret' || return 1
   for name in n3 n4; do copy n1 "$name" /root/relay.secret || return 1; done
-  for name in $NODES; do theft_step 4 "$name" || return 1; done
+  for name in $NODES; do theft_step "$name" membership.md 'rm relay.secret' || return 1; done
   until_true all_serve
 }
 token_is_rotated() {
-  cp "$STAGE/token.shop" "$STAGE/token.seen" && theft_step 5 n4 && grep -o '^raftbank_.*' "$STAGE/said" >"$STAGE/token.shop" &&
-    token_gets 2 shop 10.0.0.11 && theft_step 6 n3 && until_true token_gets 401 seen 10.0.0.1{1,3,4}:8645
+  cp "$STAGE/token.shop" "$STAGE/token.seen" && theft_step n4 runbook.md 'token renew shop' &&
+    grep -o '^raftbank_.*' "$STAGE/said" >"$STAGE/token.shop" && token_gets 2 shop 10.0.0.11 &&
+    theft_step n3 runbook.md 'token renew shop --end-old' && until_true token_gets 401 seen 10.0.0.1{1,3,4}:8645
 }
+audit_runs() { as_root n1 'cp /mnt/tokens/keys.txt .' && theft_step n1 runbook.md 'raftbank-httpd token list'; }
 balancer_is_updated() {
   balancer_gateway n4 && cat "$STAGE"/bank[134].crt >"$STAGE/haproxy/gateways-ca.pem" && cat "$STAGE/bank4.crt" >>"$STAGE/ca.pem" &&
     sed -i 's/server n2 .*/server n4 10.0.0.14:8645 verifyhost bank4.example sni str(bank4.example)/' "$STAGE/haproxy/haproxy.cfg" &&
@@ -123,7 +123,7 @@ tokens_suite() {
   must "theft: HAProxy has the new gateway, and no longer trusts the stolen one" balancer_is_updated
   check "the new member has the tokens" eval 'token_gets 2 shop 10.0.0.14:8645 && token_gets 401 eve 10.0.0.14:8645'
   check "theft: a token is rotated" token_is_rotated
-  check "theft: the audit runs, and the keys file is updated" eval "as_root n1 'cp /mnt/tokens/keys.txt .' && theft_step 7 n1"
+  check "theft: the audit runs, and the keys file is updated" audit_runs
   load_stop
   check "the clients saw no failure" load_sum
   check "the stolen machine gets nowhere" thief_gets_nowhere
