@@ -8,6 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use raftbank_member::job::{Job, Made, Source, Stage};
 use raftbank_tests::binaries::program;
 use raftbank_tests::ctl::{Ctl, DevUp, eventually};
 use raftbank_tests::process::{free_address, signal_to};
@@ -293,6 +294,8 @@ fn dev_up_does_not_recreate_lost_data_directories() {
 
     let second = DevUp::start(&bank, &["--no-http"]).unwrap();
     assert!(!bank.join("n3").exists());
+    // As if an earlier `dev add` had been killed.
+    std::fs::create_dir_all(bank.join("n3/.staging/new")).unwrap();
     eventually("n3 is added again", || dev(&second, &["add", "n3"]) == Some(0));
     let ctl = second.ctl("n3");
     assert_eq!(json(&ctl, &["balance", "alice"])["balance"], "0");
@@ -356,6 +359,12 @@ fn first_start_resumes_after_a_kill_while_creating_data_directories() {
     for file in ["creating", "meta"] {
         std::fs::write(bank.join("n2/.staging/new").join(file), "").unwrap();
     }
+    // The files of n1 are in place, and only the record of its job is left to remove.
+    let mut init = Command::new(program("raftbankd").unwrap());
+    assert!(init.args(["--config", "n1.toml", "--init"]).current_dir(&bank).output().unwrap().status.success());
+    Job { source: Source::Genesis, stage: Stage::Swapping(Made::default()), task: None }
+        .write(&bank.join("n1"))
+        .unwrap();
     let up = DevUp::start(&bank, &flags).unwrap();
     eventually("it is healthy", || dev(&up, &["health"]) == Some(0));
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use raftbank_ledger::{Block, Hash, Outcome, Refusal, pow};
+use raftbank_member::job::{Job, Source, Stage};
 use raftbank_proofs::{block_json, format3};
 use raftbank_tests::binaries::program;
 use raftbank_tests::ctl::{Ctl, DevUp};
@@ -200,6 +201,21 @@ fn dev_cluster_keeps_its_history_and_continues() {
     assert_eq!(ctl.fails(3, &["post", "late-2"]).unwrap(), "already_posted");
     assert_eq!(ctl.text(&["member"]).unwrap().matches("voter").count(), 3);
     ctl.json(&["verify"]).unwrap();
+}
+
+#[test]
+fn dev_cluster_resumes_a_killed_migration() {
+    let site = Site::with(&[]);
+    let dir = site.path("bank");
+    fs::create_dir(dir.join("format3")).unwrap();
+    for node in ["n1", "n2", "n3"] {
+        fs::rename(dir.join(node), dir.join("format3").join(node)).unwrap();
+    }
+    Job { source: Source::Format3, stage: Stage::Building, task: None }.write(&dir.join("n1")).unwrap();
+
+    let up = DevUp::start(&dir, &["--migrate", "--no-http"]).unwrap();
+    let retry = ["transfer", "alice", "bob", "40", "--memo", "rent", "--id", "pay-1"];
+    assert_eq!(up.ctl("n3").json(&retry).unwrap()["duplicate"], true);
 }
 
 #[test]

@@ -44,7 +44,7 @@ pub async fn run(dir: &Path, new: NewNode<'_>, by: Option<&str>, limit: Duration
         client = client.on_behalf_of(by);
     }
 
-    if !layout.data_dir(node).exists() {
+    if layout.lacks_data(node) {
         if let Some((from, _)) = from {
             copy::check_layout(from)?;
         }

@@ -82,7 +82,7 @@ impl Cluster {
     /// Runs the nodes of a migrated cluster that have a data directory, until the others have joined them.
     async fn join_missing(layout: &Layout, daemon: &Path, relay: &Path) -> Result<(), Failure> {
         let mut present = layout.clone();
-        let missing: Vec<String> = present.nodes.extract_if(.., |node| !layout.data_dir(node).exists()).collect();
+        let missing: Vec<String> = present.nodes.extract_if(.., |node| layout.lacks_data(node)).collect();
         if missing.is_empty() {
             return Ok(());
         }

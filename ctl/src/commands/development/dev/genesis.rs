@@ -33,17 +33,10 @@ pub async fn init(daemon: &Path, layout: &Layout, options: &GenesisOptions) -> R
         }
         layout.write_genesis(&members, options)?;
     }
-    for node in layout.nodes.iter().filter(|node| needs_init(layout, node)) {
+    for node in layout.nodes.iter().filter(|node| layout.lacks_data(node)) {
         run(daemon, layout, node, &["--init"]).await?;
     }
     Ok(())
-}
-
-/// Whether the data directory is missing, or the cluster's first start was killed while creating it.
-fn needs_init(layout: &Layout, node: &str) -> bool {
-    let dir = layout.data_dir(node);
-    // The store writes `meta` last, and then removes `creating`.
-    !dir.join("meta").exists() || dir.join("creating").exists()
 }
 
 impl Layout {

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use raftbank_api::relay_list::LISTED_MAX;
 use raftbank_client::words::counted;
 use raftbank_ledger::NodeName;
+use raftbank_member::data_dir::contents;
+use raftbank_member::job::Job;
 use raftbank_os::write::{Owner, PRIVATE_MODE};
 use raftbank_wire::admission::Secret;
 use serde_json::{Value, json};
@@ -100,6 +102,12 @@ impl Layout {
 
     pub fn data_dir(&self, node: &str) -> PathBuf {
         self.dir.join(node)
+    }
+
+    /// Whether the node's data directory is missing or empty, or `raftbankd` was killed while making it.
+    pub fn lacks_data(&self, node: &str) -> bool {
+        let dir = self.data_dir(node);
+        Job::path(&dir).exists() || contents(&dir).is_ok_and(|found| found.is_empty())
     }
 
     /// The configuration of a node, a relay or the gateway.

@@ -31,7 +31,9 @@ pub fn is_due(layout: &Layout, requested: bool) -> Result<bool, Failure> {
     if requested && !layout.dir.join("genesis.toml").exists() {
         return Err(Failure::usage("bad_path", format!("{dir} contains no cluster to migrate")).hint("check --dir"));
     }
-    let is_current = |node: &String| [REPORT, JOIN].iter().any(|file| layout.data_dir(node).join(file).exists());
+    let is_current = |node: &String| {
+        !layout.lacks_data(node) && [REPORT, JOIN].iter().any(|file| layout.data_dir(node).join(file).exists())
+    };
     let is_due = is_old_cluster(layout) && !layout.nodes.iter().any(is_current);
     if is_due && !requested {
         let message = format!("{dir} contains a cluster of format 3, which must be migrated");
@@ -46,7 +48,8 @@ pub async fn run(daemon: &Path, layout: &Layout) -> Result<(), Failure> {
     fs::create_dir_all(&archive).map_err(|error| Failure::internal(format!("{}: {error}", archive.display())))?;
     let moves: Vec<_> = layout.nodes.iter().map(|node| (layout.data_dir(node), archive.join(node))).collect();
     let migrated = async {
-        for (live, archived) in &moves {
+        // What an interrupted migration has left stays, so that `raftbankd` can finish it.
+        for (_, (live, archived)) in layout.nodes.iter().zip(&moves).filter(|(node, _)| !layout.lacks_data(node)) {
             move_if_present(live, archived)?;
         }
         let source = most_recent(daemon, moves.iter().map(|(_, archived)| archived), layout.nodes.len()).await?;
