@@ -87,8 +87,12 @@ seal_ranges() { quietly as_root "$1" 'for n in $(seq 32); do bankctl put filler 
 
 # copy_files NAME DIR: copies a member's sealed files to a directory of this machine. The hosts have no rsync.
 copy_files() {
-  until_true as_root "$1" "! ls /var/lib/raftbank/$1/ranges/*/db" >/dev/null 2>&1 &&
-    rsync -aL --delete "$(disk "$1")/$1"/{ranges,index} "$2/"
+  local deadline=$((SECONDS + BOUND))
+  until_true as_root "$1" "! ls /var/lib/raftbank/$1/ranges/*/db" >/dev/null 2>&1 || return 1
+  # The guides say to run it again if files have vanished, which is exit code 24.
+  until rsync -aL --delete "$(disk "$1")/$1"/{ranges,index} "$2/"; do
+    [ $? = 24 ] && [ $SECONDS -lt $deadline ] || return 1
+  done
 }
 
 # [ADDRESS=IP] rebuild_member AT NAME [OPTION...]: adds the member again at AT, and rebuilds it on its machine.
