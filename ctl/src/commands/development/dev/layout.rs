@@ -107,7 +107,8 @@ impl Layout {
     /// Whether the node's data directory is missing or empty, or `raftbankd` was killed while making it.
     pub fn lacks_data(&self, node: &str) -> bool {
         let dir = self.data_dir(node);
-        Job::path(&dir).exists() || contents(&dir).is_ok_and(|found| found.is_empty())
+        let is_unfinished = matches!(Job::read(&dir), Ok(Some(job)) if job.blocks(&dir));
+        is_unfinished || contents(&dir).is_ok_and(|found| found.is_empty())
     }
 
     /// The configuration of a node, a relay or the gateway.
