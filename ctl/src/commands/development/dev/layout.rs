@@ -257,10 +257,26 @@ mod tests {
     use std::net::TcpListener;
 
     use raftbank_ledger::{Account, Engine};
+    use raftbank_member::job::{Job, Made, Source, Stage};
     use tokio::net::TcpSocket;
 
     use super::{Layout, Port};
     use crate::commands::development::dev::options::{Accounts, GenesisOptions};
+
+    #[test]
+    fn a_ledger_is_unfinished_only_while_a_job_replaces_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let layout = Layout::prepare(dir.path(), None, None).unwrap();
+        let data = layout.data_dir("n1");
+        let lacks_data_at = |stage| {
+            Job { source: Source::Genesis, stage, task: None }.write(&data).unwrap();
+            layout.lacks_data("n1")
+        };
+        assert!(lacks_data_at(Stage::Building));
+        std::fs::write(data.join("meta"), "").unwrap();
+        assert!(!lacks_data_at(Stage::Building));
+        assert!(lacks_data_at(Stage::Swapping(Made::default())));
+    }
 
     #[test]
     fn existing_directory_is_resumed_with_its_members() {
