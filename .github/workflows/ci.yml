@@ -37,7 +37,7 @@ jobs:
             ".ci/extended long advisories",
             ".ci/extended future oldest",
             ".ci/extended seeds mutants damage torture porcupine fuzz counts",
-            ".ci/extended openapi alerts witness systemd container bench",
+            ".ci/extended clients openapi alerts witness systemd container bench",
             ".ci/extended migration",
             ".ci/extended upgrade",
             ".ci/extended artifacts"
